@@ -2,6 +2,8 @@
 
 import os
 
+import pytest
+
 pytest_plugins = ["needs"]
 
 
@@ -13,6 +15,12 @@ def pytest_collection_modifyitems(config, items):
     ours = [item for item in items if any(item.get_closest_marker(mark) for mark in marks)]
     items[:] = [item for item in items if item not in ours]
     config.hook.pytest_deselected(items=ours)
+
+
+def pytest_runtest_setup(item):
+    """Without an address, these tests would write to the server on the default port, which may be the user's own."""
+    if item.nodeid.startswith(("wire/", "sdk/")) and "STEADFAST_ADDRESS" not in os.environ:
+        pytest.fail("this test needs a server: use `tests/run --server`, or set STEADFAST_ADDRESS", pytrace=False)
 
 
 def pytest_make_parametrize_id(config, val, argname):

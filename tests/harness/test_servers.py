@@ -9,6 +9,17 @@ import pytest
 from own_server import Server, binary, is_ready
 
 RUN = Path(__file__).parents[1] / "run"
+IN_A_THREAD = """
+import threading
+
+def judge():
+    assert False, "a step ran twice"
+
+def test_it():
+    thread = threading.Thread(target=judge)
+    thread.start()
+    thread.join()
+"""
 
 
 def with_server(script, folder, **variables):
@@ -28,7 +39,7 @@ def test_a_panic_fails_a_command_that_has_not_noticed_it(tmp_path):
     program = tmp_path / "steadfast"
     program.write_text(f'#!/bin/sh\necho "a task panicked" >&2; exec "{binary()}" "$@"\n')
     program.chmod(0o755)
-    done = with_server("true", tmp_path, STEADFAST_BINARY=str(program))
+    done = with_server("true", tmp_path, STEADFAST_BINARY=str(program), PYTHONOPTIMIZE="1")
     assert done.returncode != 0
     assert "a task panicked" in done.stderr
 
@@ -37,6 +48,14 @@ def test_a_crash_fails_a_test_that_has_not_noticed_it():
     with pytest.raises(AssertionError, match="has crashed"), Server("--in-memory", ulimit="-c 0") as server:
         server.child.send_signal(signal.SIGABRT)
         server.child.wait()
+
+
+def test_a_failed_assertion_in_a_thread_fails_its_test(tmp_path):
+    file = tmp_path / "test_it.py"
+    file.write_text(IN_A_THREAD)
+    done = subprocess.run([RUN, "pytest", "-c", RUN.with_name("pytest.ini"), file], capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    assert "a step ran twice" in done.stdout
 
 
 def test_a_refused_start_is_reported_with_its_cause():

@@ -68,7 +68,8 @@ def test_each_javascript_file_with_tests_is_run(commands):
     # The first are compiled by their suite. tests/streams/test_clients.py runs the second.
     patterns += ["tests/sdk/typescript/src/tests/*.test.ts", "tests/streams/conformance.test.js"]
     run = {str(path.relative_to(ROOT)) for pattern in patterns for path in ROOT.glob(pattern)}
-    assert files("*.test.*js", "*.test.*ts") - run == set()
+    with_tests = {name for name in files("*js", "*.*ts") if re.search(r"^(test|describe|it)\(", (ROOT / name).read_text(), re.MULTILINE)}
+    assert (with_tests | files("*.test.*js", "*.test.*ts")) - run == set()
 
 
 def test_the_filters_of_the_rust_tests_leave_no_gap(commands):

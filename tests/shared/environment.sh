@@ -1,6 +1,9 @@
 # shellcheck shell=bash
 # Finds the programs of the tests. `tests/run` sources this, and so does xtask when it checks what a suite needs.
 
+# With the first, `cd` prints paths. The others switch assertions off in Python, and the exit code of a test in Node.js.
+unset CDPATH PYTHONOPTIMIZE NODE_TEST_CONTEXT
+
 root="$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)"
 
 # `cargo xtask setup` links pinned programs into the first folder. Debian has servers in the last one.

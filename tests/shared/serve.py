@@ -87,7 +87,18 @@ def run(asked, folder):
     with (folder / "log").open("w") as log, redirect_stdout(log), ExitStack() as stack:
         for server in servers:
             variables |= stack.enter_context(server)
-        return subprocess.run(asked.command, env=variables, check=False).returncode
+        command = subprocess.Popen(asked.command, env=variables)
+        stack.callback(end, command)
+        return command.wait()
+
+
+def end(command):
+    """After an interrupt, a test runner ends its own servers and prints its failures. With Ctrl-C, it has already got one."""
+    for seconds, then in ((2, signal.SIGINT), (10, signal.SIGKILL)):
+        try:
+            command.wait(seconds)
+        except subprocess.TimeoutExpired:
+            command.send_signal(then)
 
 
 def main():
@@ -105,6 +116,8 @@ def main():
     code = 1
     try:
         code = run(asked, folder)
+    except OSError as error:
+        print(f"tests/run: {error}", file=sys.stderr)
     finally:
         if code == 0:
             shutil.rmtree(folder)

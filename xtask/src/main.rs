@@ -22,6 +22,7 @@ cargo xtask test all     the tiers core, ci and nightly; this takes hours
 cargo xtask test quick   only the Rust tests of core, format and tidy
 cargo xtask test NAME... these tiers, groups or suites, such as wire, lint, cluster, go-java or installs
 cargo xtask test list    each suite with its tier, its needs and its command
+cargo xtask test build   only builds the server, for tests/run
 cargo xtask test soak [OPTION...]
                          two hours of work with a short retention on both stores; sizes, memory and latency must level off
 cargo xtask test release FILE
@@ -41,6 +42,7 @@ fn main() -> ExitCode {
     let outcome = match words.as_slice() {
         ["--help" | "-h" | "help"] | ["test" | "setup", "--help" | "-h"] => print(USAGE),
         ["test"] => test::run(&["core"]),
+        ["test", "build"] => test::build_server(),
         ["test", "list"] => print(&test::list()),
         ["test", "soak" | "--soak", options @ ..] => test::soak(options),
         ["test", "release", program] => test::release(program),

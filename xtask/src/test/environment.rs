@@ -58,7 +58,7 @@ impl Environment<'_> {
         }
         // Many tests wait for a disk, a clock or another process, so there are more of them at a time than cores.
         if std::env::var_os("RUST_TEST_THREADS").is_none() {
-            command.env("RUST_TEST_THREADS", (2 * cores()).to_string());
+            command.env("RUST_TEST_THREADS", (2 * cores()).min(32).to_string());
         }
         command
     }

@@ -34,7 +34,8 @@ impl Server {
 
     fn unless_given(self) -> Result<Self, String> {
         let given = std::env::var_os("STEADFAST_BINARY").filter(|path| !path.is_empty());
-        given.map_or(Ok(self), |path| Self::given(Path::new(&path)))
+        let Some(path) = given else { return Ok(self) };
+        Self::given(Path::new(&path)).map_err(|error| format!("STEADFAST_BINARY: {error}"))
     }
 
     fn path(&self) -> Result<PathBuf, String> {
@@ -66,6 +67,11 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     run_on(&Server::Debug.unless_given()?, words, &[])
 }
 
+/// Builds the server that `tests/run` uses.
+pub(crate) fn build_server() -> Result<(), String> {
+    Server::Debug.build()
+}
+
 /// `options` are those of `bench/soak`.
 pub(crate) fn soak(options: &[&str]) -> Result<(), String> {
     run_on(&Server::Optimised.unless_given()?, &["soak"], options)
@@ -93,6 +99,7 @@ fn run_on(server: &Server, words: &[&str], arguments: &[&str]) -> Result<(), Str
     let (suites, skipped): (Vec<_>, Vec<_>) =
         chosen.into_iter().partition(|suite| needs::can_run_here(suite));
 
+    let _lock = process::lock_logs()?;
     let began = Instant::now();
     build(server, &suites)?;
     let build_time = began.elapsed();

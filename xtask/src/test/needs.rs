@@ -191,6 +191,12 @@ pub(super) fn check(suites: &[&Suite], words: &[&str]) -> Result<(), String> {
     if !names.is_empty() {
         lines.push(format!("`cargo xtask setup {}` installs {names}.", words.join(" ")));
     }
+    for variable in ["CC", "CHROMIUM", "POSTGRES_BIN", "TEMPORAL", "WEED"] {
+        let is_used = missing.iter().any(|need| need.probe.contains(variable));
+        if is_used && let Ok(value) = std::env::var(variable) {
+            lines.push(format!("The search has used {variable}={value}."));
+        }
+    }
     Err(lines.join("\n"))
 }
 

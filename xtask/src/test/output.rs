@@ -45,6 +45,8 @@ fn passed(line: &str) -> Option<u64> {
         | ["ℹ", "pass", count]
         | [count, "pass"]
         | ["[", count, "tests", "successful", "]"] => count.parse().ok(),
+        // pytest, if it has skipped all cases
+        [_, "skipped", "in", ..] | [_, "skipped,", ..] => Some(0),
         // Go
         ["---", "PASS:", ..] => Some(1),
         _ => None,
@@ -71,6 +73,7 @@ mod tests {
         ] {
             assert_eq!(scan(output), Findings { passed: Some(7), ..Findings::default() });
         }
+        assert_eq!(scan("=== 2 skipped in 0.1s ===").passed, Some(0));
         assert_eq!(scan("All checks passed!"), Findings::default());
     }
 

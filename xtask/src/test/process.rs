@@ -13,7 +13,8 @@ use crate::step;
 pub(super) const LOGS: &str = "target/test-logs";
 
 /// Ends its process group when its input closes, which also happens if somebody kills this program.
-const GUARD: &str = "trap '' TERM; read line; kill -TERM 0; sleep 5; kill -KILL 0";
+/// After an interrupt, a test runner also ends the servers that it has started in other groups.
+const GUARD: &str = "trap '' INT; read line; kill -INT 0; sleep 10; kill -KILL 0";
 
 pub(super) struct Process {
     name: &'static str,
@@ -74,6 +75,20 @@ impl Process {
     }
 }
 
+/// The verdicts come from the logs, so only one run may write them. The lock ends with the file.
+pub(super) fn lock_logs() -> Result<File, String> {
+    let lock = || {
+        fs::create_dir_all(LOGS)?;
+        let file = File::create(Path::new(LOGS).join("lock"))?;
+        if file.try_lock().is_err() {
+            println!("== waiting for another run of the tests in this clone");
+            file.lock()?;
+        }
+        Ok(file)
+    };
+    lock().map_err(|error: io::Error| format!("{LOGS}: {error}"))
+}
+
 #[expect(clippy::disallowed_methods, reason = "the interval between two polls")]
 pub(super) fn pause() {
     std::thread::sleep(Duration::from_millis(100));
@@ -81,8 +96,6 @@ pub(super) fn pause() {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::process::ExitStatusExt;
-
     use super::*;
     use crate::test::environment::shell;
 
@@ -104,6 +117,6 @@ mod tests {
         let failure = process.poll(Duration::ZERO).unwrap().failure.unwrap();
         assert!(failure.starts_with("not finished"), "{failure}");
         drop(process._guard);
-        assert!(process.child.wait().unwrap().signal().is_some());
+        assert!(!process.child.wait().unwrap().success());
     }
 }

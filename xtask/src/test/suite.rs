@@ -66,7 +66,7 @@ pub(super) fn choose(words: &[&str]) -> Result<Vec<&'static Suite>, String> {
     let is_known = |word: &str| SUITES.iter().any(|suite| suite.is_chosen_by(word));
     if let Some(word) = words.iter().find(|word| !is_known(word)) {
         return Err(format!(
-            "no tier, group or suite is named {word:?}: `cargo xtask test list` shows them all"
+            "no tier, group or suite is named {word:?}: `cargo xtask test list` shows them all, and `tests/run` runs single cases"
         ));
     }
     Ok(SUITES.iter().filter(|suite| words.iter().any(|word| suite.is_chosen_by(word))).collect())
