@@ -17,7 +17,7 @@ install_and_compile() {
     # A .venv that uv has made has no pip.
     [[ -x .venv/bin/pip3 ]] || supervise "$python" -m venv .venv >/dev/null ||
         fail "Python cannot make a .venv with pip; on Debian and Ubuntu: apt-get install python3-venv"
-    supervise .venv/bin/python -m pip install --quiet --disable-pip-version-check --no-compile -r requirements.txt ||
+    supervise .venv/bin/python -m pip install --no-user --quiet --disable-pip-version-check --no-compile -r requirements.txt ||
         fail "pip could not install the packages"
     cp requirements.txt .venv/.installed
 }
