@@ -30,12 +30,6 @@ NEWER = [
 ]
 KNOWN = [
     (
-        r"[ab], run ([2-9]|\d\d+): event 1\.workflowExecutionStartedEventAttributes\.firstWorkflowTaskBackoff",
-        r"None|'[01]s'",
-        r"None|'[01]s'",
-        "a run that continues as new within a second delays the next one by the rest, which depends on the player's speed",
-    ),
-    (
         r"[ab], run \d+: described\.workflowExtendedInfo\.requestIdInfos\.start\.eventId",
         r"'1'",
         r"'\d+'",

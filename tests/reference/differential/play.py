@@ -40,12 +40,26 @@ def shape_of(described):
     return (info.execution.run_id, info.status, info.history_length, task.state, task.attempt)
 
 
+def has_only_the_rest_of_a_second(start):
+    """A run that continues as new within a second delays the next one by the rest, which depends on the player's speed."""
+    is_retry_or_cron = start.get("initiator", "").endswith(("_RETRY", "_CRON_SCHEDULE"))
+    delay = float(start.get("firstWorkflowTaskBackoff", "0s")[:-1])
+    return "continuedExecutionRunId" in start and not is_retry_or_cron and delay < 1
+
+
+class RunNames(Names):
+    def value(self, value, field=""):
+        if field == "workflowExecutionStartedEventAttributes" and has_only_the_rest_of_a_second(value):
+            value = value | {"firstWorkflowTaskBackoff": "0s"}
+        return super().value(value, field)
+
+
 class Player(JobPlayer, SchedulePlayer):
     def __init__(self, address, seed):
         self.unique = f"-{seed}-{uuid.uuid4().hex[:8]}"
         self.call = Client(address)
         namespace = self.call("DescribeNamespace").namespace_info
-        self.names = Names(self.unique, {namespace.id: namespace.name})
+        self.names = RunNames(self.unique, {namespace.id: namespace.name})
         self.seen = []
         self.tasks = {}
         self.activities = {}
