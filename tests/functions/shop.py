@@ -1,9 +1,11 @@
 """A server, the test app, and the calls that the tests make to both."""
 
+import base64
 import json
 import os
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 from client import eventually
@@ -86,7 +88,16 @@ class Shop:
         return reply.json
 
     def send_all(self, events):
-        reply = self.request("POST", f"/e/{self.keys['INNGEST_EVENT_KEY'] if self.keys else 'any'}", events, headers={})
+        """As the SDKs do, it repeats a send that ends with 503. The seed tells the server that it is the same send."""
+        path = f"/e/{self.keys['INNGEST_EVENT_KEY'] if self.keys else 'any'}"
+        seed = f"{int(time.time() * 1000)},{base64.b64encode(os.urandom(10)).decode()}"
+
+        def send():
+            reply = self.request("POST", path, events, headers={"x-inngest-event-id-seed": seed})
+            assert reply.status != 503, reply.text
+            return reply
+
+        reply = eventually(send, PATIENCE)
         assert reply.status == 200, reply.text
         return reply.json["ids"]
 
