@@ -39,9 +39,9 @@ export async function loan() {
   return handle;
 }
 
-/// An order whose activity `reserveStock` keeps failing.
+/// An order whose activity `reserveStock` keeps failing. It waits 20 minutes for its sixth attempt, so that none runs while a test acts.
 export async function stuck() {
-  const handle = await start('OrderPayment', { order: '48213', customer: '9007199254740993' });
+  const handle = await start('OrderPayment', { order: 'backordered', customer: '9007199254740993' });
   await until(handle, (raw) => raw.pendingActivities?.some((activity) => activity.attempt > 5));
   return handle;
 }

@@ -12,9 +12,10 @@ Runtime.install({ logger: { log() {}, trace() {}, debug() {}, info() {}, warn() 
 const activities = {
   checkFraud: async () => ({ score: 0.04 }),
   authorizeCard: async () => ({ authorization: 'A-5580-2231' }),
-  reserveStock: async () => {
+  reserveStock: async (request) => {
     if (Context.current().info.attempt === 1) throw ApplicationFailure.create({ type: 'StockError', message: '500 deadlock detected' });
-    throw ApplicationFailure.create({ type: 'ServiceUnavailable', message: '503 Service Unavailable' });
+    const nextRetryDelay = request?.order === 'backordered' && Context.current().info.attempt === 5 ? '20m' : undefined;
+    throw ApplicationFailure.create({ type: 'ServiceUnavailable', message: '503 Service Unavailable', nextRetryDelay });
   },
   scoreApplicant: async () => ({ class: 'B' }),
   bookFlight: async () => ({ booking: 'F-20177' }),

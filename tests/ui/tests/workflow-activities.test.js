@@ -7,7 +7,7 @@ import { address, start, stuck, until } from '../src/stage.js';
 
 const activity = (raw) => raw.pendingActivities?.[0];
 
-/// Opens the page of a workflow whose activity fails for ever, and chooses an action there.
+/// Opens the page of a workflow whose activity waits for its next attempt, and chooses an action there.
 async function chosen(action) {
   const handle = await stuck();
   const opened = await open(address(handle));
@@ -79,7 +79,8 @@ test('an activity is failed by hand while it runs', async () => {
 test('between two attempts, the next one can be made the last', async () => {
   const { handle, page, close } = await chosen('Complete by hand…');
   await page.getByRole('button', { name: 'Allow one more attempt' }).click();
-  await page.getByText(/at most \d+ attempts/).first().waitFor();
+  // The step is folded once the last attempt has failed.
+  await page.getByText('at most 6 attempts').first().waitFor({ state: 'attached' });
   await close();
-  await handle.result().catch(() => {});
+  await assert.rejects(handle.result());
 });
