@@ -53,6 +53,11 @@ func (c situation) check(t *assert.CollectT, answer string, at place) {
 	assert.LessOrEqual(t, max(strings.Count(first, expired), strings.Count(first, down)), 1, "it repeats the error: %s", first)
 	has(t, answer, advice[c.name].has...)
 	lacks(t, answer, advice[c.name].lacks...)
+	if c.name == "busy-loop" {
+		// The worker interrupts the loop at any instruction, and the compiler gives one of them the line of the function.
+		assert.Regexp(t, fmt.Sprintf(`%s, line (%d|%d)\b`, at.function, at.line-1, at.line), first)
+		return
+	}
 	switch line := fmt.Sprint("line ", at.line); c.kind {
 	case panics:
 		has(t, first, at.function, line)
