@@ -1,4 +1,4 @@
-"""The process of a server. Every Python test starts its servers through this class."""
+"""The process of a server. Python tests start their servers through this class, unless they run a user's script."""
 
 import os
 import signal

@@ -67,7 +67,7 @@ class Player:
         comparable = {
             "exit": done.returncode,
             "stdout": self.printed.output(done.stdout, arguments, step),
-            "stderr": self.printed.text(done.stderr, step),
+            "stderr": self.printed.errors(done.stderr, arguments, step),
             "unmet": unmet,
         }
         self.seen.append((step.text, comparable, self.last))

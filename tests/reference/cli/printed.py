@@ -40,12 +40,15 @@ ROUGH = [
     (r'("CurrentHost(?:CPU|Mem)Usage"):[\d.e-]+', r"\1:N"),
     # Values of the command line, in an order that changes.
     (r"(allowed values are:) .*", r"\1 VALUES"),
-    # At the end of --command-timeout, it is chance whether the command line first sees its own timer, its call's or the server's.
-    (r"^Error: (program interrupted|.*: context deadline exceeded|.*: stream terminated by RST_STREAM with error code: CANCEL)$", "Error: TIMEOUT"),
     # The progress of a command, which overwrites its line.
     (r"Processing HistoryEvents \(\d+/\d+\)|\x1b\[\d*[A-Z]", ""),
 ]
 ROUGH = [(re.compile(pattern), stays) for pattern, stays in ROUGH]
+# At the end of --command-timeout, it is chance whether the command line first sees its own timer, its call's or the server's.
+TIMEOUT = re.compile(
+    r"^Error: (program interrupted|.*: context deadline exceeded|.*: stream terminated by RST_STREAM with error code: CANCEL)$",
+    re.MULTILINE,
+)
 SETS = {"coreUsedFlags", "langUsedFlags"}
 # It depends on timing whether a task comes with the answer to another task or with a poll. The wait of a continued
 # run depends on the duration of the previous run.
@@ -83,6 +86,11 @@ class Printed:
             except ValueError:
                 return self.text(text, step)
             return in_order(values) if step.sorted else values
+        return self.text(text, step)
+
+    def errors(self, text, arguments, step):
+        if "--command-timeout" in arguments:
+            text = TIMEOUT.sub("Error: TIMEOUT", text)
         return self.text(text, step)
 
     def text(self, text, step):
