@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from own_server import Server, binary, is_ready
+from process import Process
 
 RUN = Path(__file__).parents[1] / "run"
 IN_A_THREAD = """
@@ -48,6 +49,18 @@ def test_a_crash_fails_a_test_that_has_not_noticed_it():
     with pytest.raises(AssertionError, match="has crashed"), Server("--in-memory", ulimit="-c 0") as server:
         server.child.send_signal(signal.SIGABRT)
         server.child.wait()
+
+
+@pytest.mark.needs("linux")
+def test_an_exit_with_an_error_fails_a_test_that_has_not_noticed_it():
+    with pytest.raises(AssertionError, match="exit code 3"), Process(["sh", "-c", "exit 3"]) as server:
+        # This waits for the end, but leaves the exit code unread.
+        os.waitid(os.P_PID, server.child.pid, os.WEXITED | os.WNOWAIT)
+
+
+def test_a_test_may_expect_an_exit_with_an_error():
+    with Process(["sh", "-c", "exit 3"]) as server:
+        assert server.child.wait() == 3
 
 
 def test_a_failed_assertion_in_a_thread_fails_its_test(tmp_path):

@@ -64,7 +64,11 @@ class Process:
 
 
 def kill_all(servers):
-    """Ends the servers, and fails if one has panicked or crashed. pytest shows the logs of a test that fails."""
+    """Ends the servers, and fails if one has panicked, crashed or ended with an error. pytest shows the logs of a test that fails.
+
+    A test that expects an error must have read the exit code, with `child.wait` or `child.poll`.
+    """
+    unread = [server.child for server in servers if server.child.returncode is None]
     for server in servers:
         server.child.kill()
         server.child.wait()
@@ -73,6 +77,8 @@ def kill_all(servers):
         panics = [line for line in server.log().splitlines() if "panicked" in line]
         assert not panics, panics
         assert -server.child.returncode not in _CRASHES, f"the server has crashed with signal {-server.child.returncode}"
+    for child in unread:
+        assert child.returncode <= 0, f"the server has ended by itself with exit code {child.returncode}"
 
 
 def _for_appending(path):
