@@ -45,7 +45,7 @@ def test_cargo_installs_from_git(user, app):
 
 def test_pip_installs_from_git(user, app):
     build(sys.executable, "-m", "venv", "venv", cwd=user.folder)
-    build(user.folder / "venv/bin/pip", "install", f"git+{ROOT.as_uri()}", cwd=user.folder)
+    build(user.folder / "venv/bin/pip", "install", "--no-user", f"git+{ROOT.as_uri()}", cwd=user.folder)
     is_as_good_as_a_build_in_the_checkout(user, app, user.folder / "venv/bin/steadfast")
 
 

@@ -94,7 +94,7 @@ def run(asked, folder):
 
 def end(command):
     """After an interrupt, a test runner ends its own servers and prints its failures. With Ctrl-C, it has already got one."""
-    for seconds, then in ((2, signal.SIGINT), (10, signal.SIGKILL)):
+    for seconds, then in ((4, signal.SIGINT), (5, signal.SIGKILL)):
         try:
             command.wait(seconds)
         except subprocess.TimeoutExpired:

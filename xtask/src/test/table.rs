@@ -153,9 +153,10 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run pytest tests/promises -m nightly"),
     suite("installs", Nightly, Exclusive, &[LINUX, GIT, STRACE],
         "tests/prepare wheels && tests/run pytest tests/packages -v --durations 3 -m nightly"),
-    // These look for new faults, from seeds that no run has had. Each failure names its seed.
+    // These look for new faults, from seeds that no run has had. Their logs name the seeds.
     suite("new-seeds/machines", Nightly, Exclusive, &[],
-        "STEADFAST_FUZZ_FROM=$(date +%s) STEADFAST_FUZZ_SEEDS=2000 cargo test --workspace --lib -- random_ jobs::tests::"),
+        "export STEADFAST_FUZZ_FROM=$(date +%s) && echo STEADFAST_FUZZ_FROM=$STEADFAST_FUZZ_FROM \
+         && STEADFAST_FUZZ_SEEDS=2000 cargo test --workspace --lib -- random_ jobs::tests::"),
     suite("new-seeds/kills", Nightly, Exclusive, &[LINUX, POSTGRES],
         "STEADFAST_KILL_SEED=$(date +%s) cargo test --workspace --test kill_loop -- --include-ignored"),
     suite("new-seeds/simulation", Nightly, Exclusive, &[LINUX],
