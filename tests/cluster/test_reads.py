@@ -8,7 +8,8 @@ import signal
 import commands as c
 from client import eventually
 from deadlines import responsive, warm_up
-from http_api import request
+from http_api import repeating, request
+from leases import check_no_fence
 from members import PATIENCE, patiently
 from scene import Scene
 
@@ -18,7 +19,7 @@ COUNT = 12
 
 
 def own(node, path):
-    return request("GET", f"/api/v1/namespaces/default/{path}", address=node.http_address).json
+    return repeating(lambda: request("GET", f"/api/v1/namespaces/default/{path}", address=node.http_address)).json
 
 
 def why(node, id):
@@ -51,6 +52,8 @@ def test_all_nodes_know_a_worker_of_one_node(cluster):
             described = node.client()("DescribeTaskQueue", task_queue={"name": w.queue}, task_queue_type=ACTIVITY)
             explanations = [why(node, id) for id in ids]
             stuck_count = stuck(node)
+        # A fenced node forgets its workers.
+        check_no_fence(cluster)
         assert [poller.identity for poller in described.pollers] == ["busy"]
         assert {it["reason"] for it in explanations} == {"REASON_ACTIVITY_RUNS"}
         assert stuck_count == 0
@@ -76,6 +79,7 @@ def test_tasks_are_not_without_a_worker_while_another_node_has_one(cluster):
     Scene(worker).poll({"name": w.queue}, PATIENCE)
 
     def has(without_worker):
+        check_no_fence(cluster)
         scrapes = [request("GET", "/metrics", address=node.http_address).text for node in (here, there)]
         found = re.findall(rf"tasks_without_worker{{.*{w.queue[3:]}.*}} (\d+)", "".join(scrapes))
         assert found and sum(map(int, found)) == without_worker

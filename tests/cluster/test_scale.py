@@ -5,6 +5,7 @@ import signal
 from functools import partial
 
 import peer_calls as load
+from deadlines import responsive
 from leases import same_members
 from members import patiently
 from scene import Scene
@@ -27,10 +28,13 @@ def test_a_workflow_needs_at_most_14_peer_calls_wherever_the_workers_are(cluster
 def test_a_poll_finds_the_urgent_tasks_of_all_nodes_first_and_may_move(cluster):
     nodes = cluster.start(4)
     w = Scene(nodes[0].client())
-    ids = {key: {load.start(w.client, w.queue, priority={"priority_key": key}) for _ in range(8)} for key in (5, 1)}
-    load.await_backlog(nodes[0], w.queue, 16)
-    clients = [node.client() for node in nodes]
-    tasks = [clients[turn % 4]("PollWorkflowTaskQueue", task_queue={"name": w.queue}) for turn in range(16)]
+    with same_members(cluster):
+        ids = {key: {load.start(w.client, w.queue, priority={"priority_key": key}) for _ in range(8)} for key in (5, 1)}
+        load.await_backlog(nodes[0], w.queue, 16)
+        clients = [node.client() for node in nodes]
+        # A poll passes over a node that has missed a ping.
+        with responsive(*clients, seconds=1):
+            tasks = [clients[turn % 4]("PollWorkflowTaskQueue", task_queue={"name": w.queue}) for turn in range(16)]
     taken = [task.workflow_execution.workflow_id for task in tasks]
     assert (set(taken[:8]), set(taken[8:])) == (ids[1], ids[5])
 

@@ -2,6 +2,7 @@
 
 import grpc
 from client import Client, eventually
+from leases import same_members
 from scene import Scene
 from stream_calls import WAIT, Stream, texts_of
 
@@ -19,20 +20,22 @@ def test_streams_outlive_their_node_and_go_with_their_owners(cluster):
     writing, reading = Client(first.address), Client(second.address)
     scenes = [Scene(first.client()) for _ in range(OWNERS)]
     streams = []
-    for w in scenes:
-        w.start()
-        writer, reader = Stream(writing, workflow_id=w.id), Stream(reading, workflow_id=w.id)
-        page = reader.future("ReadStream", wait=WAIT)
-        append(writer.create(), "a", 0)
-        assert texts_of(page.result()) == ["a"]
-        streams.append((w, writer, reader, page.result().next_offset))
-    third.child.kill()
-    for w, writer, reader, offset in streams:
-        assert append(writer, "a", 0).repeated
-        end = append(writer, "b", 1).end_offset
-        assert reader.texts(offset=offset) == ["b"]
-        page = reader.future("ReadStream", offset=end, wait=WAIT)
-        w.terminate()
-        assert page.result().closed
-        w.call("DeleteWorkflowExecution", workflow_execution=w.execution())
+    with same_members(cluster):
+        for w in scenes:
+            w.start()
+            writer, reader = Stream(writing, workflow_id=w.id), Stream(reading, workflow_id=w.id)
+            page = reader.future("ReadStream", wait=WAIT)
+            append(writer.create(), "a", 0)
+            assert texts_of(page.result()) == ["a"]
+            streams.append((w, writer, reader, page.result().next_offset))
+    with same_members(cluster, but=[third]):
+        third.child.kill()
+        for w, writer, reader, offset in streams:
+            assert append(writer, "a", 0).repeated
+            end = append(writer, "b", 1).end_offset
+            assert reader.texts(offset=offset) == ["b"]
+            page = reader.future("ReadStream", offset=end, wait=WAIT)
+            w.terminate()
+            assert page.result().closed
+            w.call("DeleteWorkflowExecution", workflow_execution=w.execution())
     eventually(lambda: cluster.sql("SELECT count(*) FROM steadfast.journal") == "0")

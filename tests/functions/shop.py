@@ -9,8 +9,8 @@ import time
 from pathlib import Path
 
 from client import eventually
-from http_api import request
-from own_server import binary, free_port
+from http_api import repeating, request
+from own_server import Server, binary, free_port
 
 HERE = Path(__file__).parent
 ADMIN_KEY = "an-admin-key-that-is-long-enough-for-the-server"
@@ -70,8 +70,14 @@ class Shop:
 
     def open(self, sdk="inngest", connects=False):
         app = self.start(sdk, connects=connects)
-        if not connects:
+
+        def register():
             assert (reply := app.register()).status == 200, reply.text
+            return reply
+
+        if not connects:
+            # The app reports a dropped connection with a status of its own, so any failure is repeated.
+            self.repeating(register)
         eventually(lambda: self.api("functions").get("functions"), PATIENCE)
         return app
 
@@ -82,22 +88,24 @@ class Shop:
     def request(self, method, path, body=None, headers=None, **query):
         return request(method, path, body, self.headers if headers is None else headers, address=self.server.http_address, **query)
 
+    def repeating(self, send):
+        """On a busy machine, a node of a cluster can be fenced at any time. One server must answer the first attempt."""
+        return send() if isinstance(self.server, Server) else repeating(send)
+
     def api(self, path, body=None, **query):
-        reply = self.request("GET" if body is None else "POST", f"/api/v1/namespaces/default/{path}", body, **query)
+        path = f"/api/v1/namespaces/default/{path}"
+        if body is None:
+            reply = self.repeating(lambda: self.request("GET", path, **query))
+        else:
+            reply = self.request("POST", path, body, **query)
         assert reply.status == 200, reply.text
         return reply.json
 
     def send_all(self, events):
-        """As the SDKs do, it repeats a send that ends with 503. The seed tells the server that it is the same send."""
+        """As with the SDKs, the seed tells the server that a repeat is the same send."""
         path = f"/e/{self.keys['INNGEST_EVENT_KEY'] if self.keys else 'any'}"
         seed = f"{int(time.time() * 1000)},{base64.b64encode(os.urandom(10)).decode()}"
-
-        def send():
-            reply = self.request("POST", path, events, headers={"x-inngest-event-id-seed": seed})
-            assert reply.status != 503, reply.text
-            return reply
-
-        reply = eventually(send, PATIENCE)
+        reply = self.repeating(lambda: self.request("POST", path, events, headers={"x-inngest-event-id-seed": seed}))
         assert reply.status == 200, reply.text
         return reply.json["ids"]
 

@@ -4,6 +4,7 @@ import json
 import signal
 import threading
 import time
+import uuid
 from collections import Counter
 
 import pytest
@@ -20,7 +21,7 @@ HOUR_MS = 3_600_000
 
 
 def rpc(shop, name, body=None, headers=None, **fields):
-    return own(name, body, headers=headers or shop.headers, address=shop.server.http_address, **fields)
+    return shop.repeating(lambda: own(name, body, headers=headers or shop.headers, address=shop.server.http_address, **fields))
 
 
 def answer(reply):
@@ -51,7 +52,8 @@ def ended(shop, job_id="it", state="COMPLETED"):
 
 
 def jobs(shop, operation, queue="mail", **arguments):
-    return answer(shop.request("POST", f"/jobs/v1/default/{queue}/{operation}", arguments))
+    headers = {**shop.headers, "idempotency-key": uuid.uuid4().hex}
+    return answer(shop.repeating(lambda: shop.request("POST", f"/jobs/v1/default/{queue}/{operation}", arguments, headers)))
 
 
 def add_failed(shop, count, error="timeout", hours_ago=0, queue="mail"):

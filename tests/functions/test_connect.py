@@ -6,6 +6,7 @@ from contextlib import contextmanager, suppress
 
 import pytest
 from client import eventually
+from leases import same_members
 from shop import PATIENCE, Shop
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
@@ -137,7 +138,7 @@ def test_a_reply_counts_on_another_node_than_its_call(cluster, tmp_path):
     one, other = cluster.start(2)
     shop = Shop(one, tmp_path)
     # The second socket never says that it is ready, so it gets no call.
-    with greeted(one) as called, greeted(other, worker_manual_readiness_ack=True) as replying:
+    with same_members(cluster), greeted(one) as called, greeted(other, worker_manual_readiness_ack=True) as replying:
         assert [receive(called).kind, receive(replying).kind] == [wire.GATEWAY_CONNECTION_READY] * 2
         event = shop.send("f")
 
@@ -156,16 +157,19 @@ def test_a_reply_counts_on_another_node_than_its_call(cluster, tmp_path):
 def test_a_worker_gets_no_call_of_a_run_that_another_node_has_canceled(cluster, tmp_path):
     one, _ = cluster.start(2)
     shop = Shop(one, tmp_path)
-    with greeted(one, max_worker_concurrency=1) as socket:
+    with same_members(cluster) as check, greeted(one, max_worker_concurrency=1) as socket:
         receive(socket)
         shop.send("f")
         call = take_call(socket)
         # About half of these runs are on the other node.
         canceled = set()
         for event in [shop.send("f") for _ in range(10)]:
+            check()
             shop.why(event, "FUNCTION_RUNS")
             canceled.add(run_id := shop.run_of(event)["run_id"])
-            assert shop.request("DELETE", f"/v1/runs/{run_id}").status == 200
+            reply = shop.request("DELETE", f"/v1/runs/{run_id}")
+            check()
+            assert reply.status == 200, reply.text
             shop.run_of(event, "Cancelled")
         last = shop.run_of(shop.send("f"))["run_id"]
         while call.run_id != last:

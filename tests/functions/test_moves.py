@@ -7,6 +7,7 @@ from http.client import HTTPConnection
 
 import pytest
 from client import eventually
+from leases import same_members
 from members import Relay
 from postgres import program
 from shop import PATIENCE, App, Shop
@@ -41,7 +42,7 @@ def test_a_worker_is_asked_to_move_only_when_it_has_no_call(cluster, tmp_path):
     with greeted(node, worker_manual_readiness_ack=True) as socket:
         receive(socket)
     event = shop.send("f")
-    with ExitStack() as stack:
+    with same_members(cluster), ExitStack() as stack:
 
         def connect_and_take():
             socket = stack.enter_context(greeted(node))

@@ -3,6 +3,7 @@
 import pytest
 from client import eventually
 from conftest import OwnShop
+from leases import check_no_fence
 from own_server import Server
 from shop import PATIENCE, Shop
 
@@ -78,6 +79,22 @@ def test_a_stop_waits_no_longer_than_the_operator_allows(alone, tmp_path):
 PATIENT = {"--dynamic-config-value": 'functions.drainTimeout="1h"'}
 
 
+def await_without_fence(cluster, condition):
+    """The calls of a fenced node are made again, as after a crash."""
+
+    def check():
+        is_met = condition()
+        check_no_fence(cluster)
+        return is_met
+
+    eventually(check, PATIENCE)
+
+
+def await_clean_exit(cluster, node):
+    await_without_fence(cluster, lambda: node.child.poll() is not None)
+    assert node.child.returncode == 0
+
+
 @pytest.mark.parametrize("connects", [False, True])
 def test_a_node_that_leaves_keeps_only_the_shards_with_calls(cluster, tmp_path, connects):
     leaving, staying, _ = cluster.start(3, PATIENT)
@@ -85,16 +102,17 @@ def test_a_node_that_leaves_keeps_only_the_shards_with_calls(cluster, tmp_path, 
     try:
         apps = [shop.open(connects=connects)]
         events = shop.send_all([{"name": "held", "data": {"until": str(release)}}] * (5 if connects else 40))
-        eventually(lambda: len(apps[0].logged("held")) == len(events), PATIENCE)
+        await_without_fence(cluster, lambda: len(apps[0].logged("held")) == len(events))
         leaving.child.terminate()
-        eventually(lambda: WAITING in leaving.log() and "handing shards over" in leaving.log().split(WAITING)[1], PATIENCE)
+        await_without_fence(cluster, lambda: WAITING in leaving.log() and "handing shards over" in leaving.log().split(WAITING)[1])
         assert leaving.child.poll() is None
         release.touch()
-        assert leaving.child.wait(PATIENCE) == 0
+        await_clean_exit(cluster, leaving)
         shop.server = staying
         apps.append(shop.open(connects=connects))
         for event in events:
             shop.result(event)
+        check_no_fence(cluster)
         assert sum(len(app.logged("held")) for app in apps) == len(events)
     finally:
         shop.close()
@@ -106,14 +124,15 @@ def test_the_calls_that_wait_for_a_worker_do_not_begin_on_a_node_that_leaves(clu
     try:
         # The worker takes five calls at a time.
         app = shop.open(connects=True)
-        hold(shop, app, first, 5)
+        shop.send_all([{"name": "held", "data": {"until": str(first)}}] * 5)
+        await_without_fence(cluster, lambda: len(app.logged("held")) == 5)
         for event in shop.send_all([{"name": "held", "data": {"until": str(never)}}] * 4):
             shop.why(event, "FUNCTION_RUNS")
         leaving.child.terminate()
-        eventually(lambda: leaving.child.poll() is not None or WAITING in leaving.log(), PATIENCE)
+        await_without_fence(cluster, lambda: leaving.child.poll() is not None or WAITING in leaving.log())
         first.touch()
-        assert leaving.child.wait(PATIENCE) == 0
-        eventually(lambda: len(app.logged("held")) == 9, PATIENCE)
+        await_clean_exit(cluster, leaving)
+        await_without_fence(cluster, lambda: len(app.logged("held")) == 9)
     finally:
         shop.close()
 
@@ -123,14 +142,16 @@ def test_a_node_that_joins_gets_a_shard_when_its_calls_have_ended(cluster, tmp_p
     shop, release = Shop(first, tmp_path), tmp_path / "release"
     try:
         app = shop.open()
-        events = hold(shop, app, release, 40)
+        # Eight shards drain at a time. With more calls, all of the first eight may have one, and then none moves.
+        events = hold(shop, app, release, 20)
         cluster.add(PATIENT).await_readiness()
         # The shards without calls have moved, so the others were due, too.
-        eventually(lambda: "handing shards over" in first.log(), PATIENCE)
+        await_without_fence(cluster, lambda: "handing shards over" in first.log())
         release.touch()
         cluster.await_shares(32, 32)
         for event in events:
             shop.result(event)
+        check_no_fence(cluster)
         assert len(app.logged("held")) == len(events)
     finally:
         shop.close()

@@ -167,14 +167,16 @@ def test_it_does_not_matter_which_node_a_client_reaches(cluster, parts):
 def test_one_node_sends_each_alert_and_the_next_one_goes_on(cluster):
     with closing(Webhook()) as hook:
         nodes = start_secured(cluster, {"--alert-after": "200ms", "--alert-webhook": hook.url})
-        # One after the other, so that only a write can cause each search. Most are on nodes that are not on duty.
-        for count, error in enumerate("abc", 1):
-            Scene(nodes[0].admin).begin(fail(error))
-            hook.wait_for("Failed", count=count)
-        first = on_duty(nodes)
+        with same_members(cluster):
+            # One after the other, so that only a write can cause each search. Most are on nodes that are not on duty.
+            for count, error in enumerate("abc", 1):
+                Scene(nodes[0].admin).begin(fail(error))
+                hook.wait_for("Failed", count=count)
+            first = on_duty(nodes)
         nodes.remove(first)
-        first.child.terminate()
-        first.child.wait()
-        Scene(nodes[0].admin).begin(fail("the last one"))
-        eventually(lambda: "the last one" in str(hook.alerts("Failed")) or None)
+        with same_members(cluster, but=[first]):
+            first.child.terminate()
+            first.child.wait()
+            Scene(nodes[0].admin).begin(fail("the last one"))
+            eventually(lambda: "the last one" in str(hook.alerts("Failed")) or None)
         assert len(hook.alerts("Failed")) == 4

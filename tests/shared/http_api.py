@@ -5,8 +5,9 @@ import os
 import urllib.error
 import urllib.parse
 import urllib.request
+from http.client import IncompleteRead
 
-from client import ADDRESS, CALL_TIMEOUT
+from client import ADDRESS, CALL_TIMEOUT, eventually
 
 HOST, PORT = ADDRESS.rsplit(":", 1)
 # By default, Steadfast's HTTP port is ten above the gRPC port. The reference of the suite uses the next port.
@@ -50,6 +51,17 @@ def request(method, path, body=None, headers=None, timeout=CALL_TIMEOUT, address
             return Reply(reply.status, reply.headers, reply.read().decode())
     except urllib.error.HTTPError as error:
         return Reply(error.code, error.headers, error.read().decode())
+
+
+def repeating(send):
+    """Calls `send` until its reply is not 503. A node that is fenced also drops its connections. A repeat must do no harm."""
+
+    def attempt():
+        reply = send()
+        assert reply.status != 503, reply.text
+        return reply
+
+    return eventually(attempt, despite=(ConnectionError, IncompleteRead, urllib.error.URLError))
 
 
 def get(path, **query):

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 
 import pytest
 from client import PATIENCE, eventually
+from leases import same_members
 from own_server import Server
 from secured import ADMIN_KEY, ADMIN_PASSWORD
 from sites import Sites
@@ -28,7 +29,7 @@ class Writer(threading.Thread):
     def finish(self):
         self.stopped.set()
         self.join(PATIENCE)
-        eventually(lambda: self.stream.close() or True)
+        eventually(lambda: self.stream.close() or True, despite=BROKEN)
         return list(range(self.count))
 
 
@@ -82,23 +83,24 @@ def test_readers_on_all_nodes_outlast_takeovers(cluster):
     nodes = cluster.start(3, {"--auth": True, "--admin-key": ADMIN_KEY, "--admin-password": ADMIN_PASSWORD})
     admin = {"authorization": f"Bearer {ADMIN_KEY}"}
     writers, followers, staying = [], [], []
-    # With so many streams, it is likely that each node has some.
-    for index in range(9):
-        stream = Stream(nodes[0], headers=admin).create()
-        token = stream.through(nodes[index % 3], admin).token()["token"]
-        writers.append(Writer(stream))
-        ways = [stream.through(node) for node in nodes]
-        followers.append([Follower(*ways[first:], *ways[:first], token=token) for first in range(3)])
-        staying.append(followers[-1][0])
-    everybody = [follower for of_stream in followers for follower in of_stream]
-    for node, how in [(nodes[1], signal.SIGKILL), (nodes[2], signal.SIGTERM)]:
+    with same_members(cluster, but=nodes[1:]):
+        # With so many streams, it is likely that each node has some.
+        for index in range(9):
+            stream = eventually(Stream(nodes[0], headers=admin).create, despite=BROKEN)
+            token = eventually(stream.through(nodes[index % 3], admin).token, despite=BROKEN)["token"]
+            writers.append(Writer(stream))
+            ways = [stream.through(node) for node in nodes]
+            followers.append([Follower(*ways[first:], *ways[:first], token=token) for first in range(3)])
+            staying.append(followers[-1][0])
+        everybody = [follower for of_stream in followers for follower in of_stream]
+        for node, how in [(nodes[1], signal.SIGKILL), (nodes[2], signal.SIGTERM)]:
+            await_more(*everybody)
+            node.child.send_signal(how)
+            node.child.wait()
         await_more(*everybody)
-        node.child.send_signal(how)
-        node.child.wait()
-    await_more(*everybody)
-    for writer, of_stream in zip(writers, followers):
-        written = writer.finish()
-        assert [follower.all() for follower in of_stream] == [written] * 3
+        for writer, of_stream in zip(writers, followers):
+            written = writer.finish()
+            assert [follower.all() for follower in of_stream] == [written] * 3
     assert any(follower.connections == 1 for follower in staying)
 
 
