@@ -26,11 +26,20 @@ export async function newPage(options = {}) {
   return context.newPage();
 }
 
+/// Runs in the browser. A page takes slow answers for costly ones: after two that took a second, it would not update itself for 100 seconds.
+function hideCost() {
+  const { get } = Headers.prototype;
+  Headers.prototype.get = function (name) {
+    return name === 'server-timing' ? null : get.call(this, name);
+  };
+}
+
 /// Opens a page of the UI. Errors in the browser's console fail the test that calls `close`.
 export async function open(path, options = {}) {
   const page = await newPage(options);
   // Without it, the script reads the first page again in the browser's zone.
   await page.context().addCookies([{ name: 'zone', value: 'Europe%2FBerlin', url: UI }]);
+  await page.context().addInitScript(hideCost);
   const errors = [];
   page.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
   page.on('pageerror', (error) => errors.push(String(error)));
@@ -48,11 +57,16 @@ export async function open(path, options = {}) {
 /// Closes a page with its context. On a busy machine, Chromium may never confirm that, and Playwright has no timeout for it.
 export const closePage = (page) => Promise.race([page.context().close(), setTimeout(CLOSE_WAIT_MS, undefined, { ref: false })]);
 
-export const text = (page, selector = 'main') => page.locator(selector).innerText();
+/// A click returns when the next page begins to arrive, so this waits for the rest of it.
+export async function text(page, selector = 'main') {
+  await page.waitForLoadState();
+  return page.locator(selector).innerText();
+}
 
 /// Opens the page again until a part of it matches. Pages leave out numbers that take long to count.
 export const reloadUntil = (page, selector, pattern) =>
   until(async () => {
+    await page.waitForLoadState();
     const parts = await page.locator(selector).allInnerTexts();
     if (pattern.test(parts.join(' '))) return true;
     await page.reload();

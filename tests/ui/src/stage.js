@@ -35,7 +35,7 @@ export const until = (handle, holds) =>
 /// An application for a loan that waits for the decision.
 export async function loan() {
   const handle = await start('LoanApproval', { applicant: randomUUID(), cents: 2500000 });
-  await until(handle, (raw) => raw.workflowExecutionInfo.historyLength.toNumber() >= 19);
+  await untilHolds(async () => (await handle.fetchHistory()).events.some((event) => event.timerStartedEventAttributes), 'the wait for the decision');
   return handle;
 }
 

@@ -1,1 +1,1 @@
-export { TIMEOUT_MS as PATIENCE_MS, until } from '../../shared/node/index.js';
+export { MissedWindow, TIMEOUT_MS as PATIENCE_MS, until, withTimeWindow } from '../../shared/node/index.js';

@@ -55,7 +55,7 @@ test('the list says what each activity does now', async () => {
 
 test('each queue says whether a worker is there', async () => {
   const { page, close } = await open(s.path('activities'));
-  assert.match(await page.locator('#queues tr', { hasText: 'exports' }).innerText(), /exports\s+1 worker\s+4\s+0\s+1\s+1/);
+  await reloadUntil(page, '#queues tr:has-text("exports")', /exports\s+1 worker\s+4\s+0\s+1\s+1/);
   await page.click('#queues >> text="exports"');
   assert.equal(await page.inputValue('#jf'), "TaskQueue = 'exports'");
   await close();

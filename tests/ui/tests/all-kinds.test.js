@@ -59,6 +59,7 @@ test('Schedules has all that recurs, with the next time of each', async () => {
   await page.getByLabel('Part of an id').fill('CLEAN');
   await page.getByRole('button', { name: 'Find' }).click();
   await page.waitForURL(/CLEAN/);
+  await reloadUntil(page, '#recurring tr', /shop-cleanup/);
   assert.equal(await page.locator('#recurring tbody tr').count(), 1);
   await close();
   await checkPage(s.path('schedules'), 'schedules-of-all-kinds');

@@ -31,7 +31,8 @@ test('without any, the page says where they begin', async () => {
 test('a running operation is stopped halfway, with a reason', async () => {
   const id = await start({
     visibilityQuery: "WorkflowType = 'OrderPayment'",
-    maxOperationsPerSecond: 0.2,
+    // The first workflow is canceled at once, and the second one is due after the test.
+    maxOperationsPerSecond: 0.001,
     cancellationOperation: { identity: 'oncall' },
   });
   const path = s.path(`batch-operations/${id}`);

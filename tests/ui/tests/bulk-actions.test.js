@@ -51,6 +51,8 @@ test("an operator retries yesterday's failed jobs with one error", async () => {
   await click(page, 'link', 'Yesterday');
   await page.locator('main a[href*="act=retry-all"][href*="yesterday"]').first().click();
   assert.match(await text(page, '#selection'), /^The failed jobs of the queue mail, with the error timeout, ended from yesterday 00:00 until today 00:00:00/);
+  // The script goes on with a count that takes long.
+  await page.locator('#confirmation').waitFor();
   assert.equal((await text(page, '#sample')).match(/Timeout <b>after<\/b> 30 s/g).length, 3);
   await checkPage(address(page), 'bulk-action');
 
@@ -73,6 +75,7 @@ test('a time that cannot be read is an error at its field, and offers no button'
   assert.equal(await page.locator('#confirmation').count(), 0);
   assert.ok(await text(page, '#filter-after-error'));
   await find(page, 'From', 'in the last hour');
+  await page.locator('#confirmation').waitFor();
   assert.match(await text(page), /Remove 2 jobs\?[^]*completed or failed jobs[^]*cannot be undone/);
   await click(page, 'link', 'Completed');
   await page.getByText('Nothing to do').waitFor();

@@ -62,6 +62,7 @@ test('no link makes an action affect more than its preview shows', async () => {
     // The form is incomplete, so the next page shows what it has selected.
     await page.click('button.go');
     await page.waitForSelector('#count-error');
+    await page.waitForLoadState();
     assert.deepEqual([await page.innerText('h1'), await page.locator('main table').last().locator('a.id').allInnerTexts()], [heading, examples]);
     assert.ok(examples.includes('Trap-0'), heading);
   }
@@ -74,7 +75,7 @@ test('selected workflows are terminated after the number is typed', async () => 
   await page.click('text=Terminate…');
   assert.equal(await page.innerText('h1'), 'Terminate 2 workflows?');
   // No worker polls their queue. The counts do not say so in the first seconds of a server.
-  assert.match(await page.innerText('main'), /Kill\s+(Stuck|Running)\s+2.*Kill-1\s+Stuck/s);
+  await reloadUntil(page, 'main', /Kill\s+(Stuck|Running)\s+2.*Kill-1\s+Stuck/s);
   // Nothing is changed while something is missing, and what was typed stays.
   await page.click('button:text("Terminate 2 workflows")');
   assert.match(await page.innerText('main'), /The server records a reason/);
@@ -136,6 +137,7 @@ test('workflows are paused and unpaused', async () => {
   await page.click('text="Pause…"');
   await page.fill('[name=reason]', 'investigating');
   await page.click('button:text("Pause 2 workflows")');
+  await page.waitForLoadState();
   assert.deepEqual(await page.locator('#rows .st').allInnerTexts(), ['Paused', 'Paused']);
   assert.deepEqual((await statuses('Pause')).sort(), [1, STATUS.paused, STATUS.paused]);
   await select(page, 'Pause-0', 'Pause-1');

@@ -80,7 +80,7 @@ test('a history is downloaded as it is stored, or decoded', async () => {
 
 test('what is typed into a form is encoded, so that workers can read it', async () => {
   const handle = await start('LoanApproval', 'loan', { applicant: 'a', cents: 1 });
-  await until(async () => (await handle.describe()).raw.workflowExecutionInfo.historyLength.toNumber() >= 19, 'the loan');
+  await until(async () => (await handle.fetchHistory()).events.some((event) => event.timerStartedEventAttributes), 'the loan');
   const { page, close } = await open(address('loan', `/${handle.firstExecutionRunId}/signal`));
   await page.getByLabel('Name of the signal').fill('decide');
   await page.getByLabel('Argument 1').fill('{"approved": true}');

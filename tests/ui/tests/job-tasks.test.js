@@ -71,6 +71,7 @@ test("a job's page has its attempts and its links, and its data can be changed",
   await checkPage(pathOf('labels', 'jobs', '1'), 'job-attempts');
   const { page, close } = await open(pathOf('labels', 'jobs', '1'));
   assert.match(await text(page, '.attempts'), /Attempt 2\s+Failed.*mail-2.*no ink\n {4}at print \(label\.js:9\).*Attempt 1\s+Failed.*no paper/s);
+  await reloadUntil(page, '#mentioned', /order-1009/);
   assert.match(await page.locator('#mentioned a').getAttribute('href'), /workflows\/order-1009/);
   await page.getByRole('link', { name: 'Change the data…' }).click();
   await page.getByLabel('Data').fill('{"order": 7}');

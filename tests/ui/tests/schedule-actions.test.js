@@ -86,7 +86,8 @@ test('several schedules are paused and resumed together, also without script', a
 });
 
 test('a run can be started now; a failed one is said', async () => {
-  await s.schedule('failing', EVERY_15, { queue: 'failing' });
+  // A run at the next quarter of an hour would take the place of the failed one.
+  await s.schedule('failing', { ...EVERY_15, startTime: { seconds: Math.floor(Date.now() / 1000) + 3600 } }, { queue: 'failing' });
   const { page, close } = await open(s.path('schedules', 'failing'));
   await page.getByRole('button', { name: 'Run now' }).click();
   await page.locator('#runs').getByText('Stuck').first().waitFor();

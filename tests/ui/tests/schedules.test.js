@@ -25,6 +25,7 @@ test('the list says when each schedule runs, and which ones are paused', async (
   // 48 times in the next 12 hours, give or take the one that is due now.
   assert.match(await row(page, 'stock-sync').locator('svg.strip').getAttribute('aria-label'), /\b4[789] upcoming$/);
   await page.getByRole('link', { name: /^Paused 1/ }).click();
+  await page.waitForLoadState();
   assert.equal(await page.locator('tbody tr').count(), 1);
   await close();
   await checkPage(s.path('schedules'), 'schedules');

@@ -11,7 +11,7 @@ import { codec, startCodecServer } from '../src/codec.js';
 import { binary } from '../src/own_server.js';
 import { CLIENT, OTHER_KEY, startProvider } from '../src/provider.js';
 import { ADMIN_KEY, PASSWORD, Visitor, startSecured } from '../src/secured.js';
-import { until } from '../src/until.js';
+import { MissedWindow, until, withTimeWindow } from '../src/until.js';
 
 const provider = await startProvider({
   ada: { email: 'Ada@example.com', email_verified: true, permissions: ['shop:read'], groups: ['ops'] },
@@ -347,11 +347,17 @@ test('a user who changes the password during an attack stays signed in, and the 
   await dave.signIn({ name: 'dave', password });
 });
 
-test('an expired key ends its session, and an open page says so', async () => {
-  const { page } = await open('/sign-in?next=/namespaces/shop');
-  const { key } = await server.key('brief', ['shop:read'], '4s');
-  await page.getByLabel('Or with an API key').fill(key);
-  await press(page, 'Sign in with the key');
+test('an expired key ends its session, and an open page says so', async (t) => {
+  const { page, key } = await withTimeWindow(t.name, async (scale) => {
+    const { page } = await open('/sign-in?next=/namespaces/shop');
+    const [began, seconds] = [performance.now(), 5 * scale];
+    const { key } = await server.key(`brief-${scale}`, ['shop:read'], `${seconds}s`);
+    await page.getByLabel('Or with an API key').fill(key);
+    await press(page, 'Sign in with the key');
+    if (performance.now() - began < seconds * 1000) return { page, key };
+    await closePage(page);
+    throw new MissedWindow(`the sign-in took longer than the key's ${seconds} s`);
+  });
   await page.locator('#live', { hasText: 'Signed out' }).click();
   await page.getByLabel('Or with an API key').fill(key);
   await press(page, 'Sign in with the key');

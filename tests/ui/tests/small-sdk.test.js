@@ -44,15 +44,18 @@ async function startAlone(type, id, options) {
   return startWorker(id);
 }
 
-/// Waits until the MCP tool says this, and returns what the command line says then.
+/// Waits until the MCP tool and the command line say this, and returns the latter's text. Each answer does without a worker that is slow.
 async function why(id, pattern) {
   const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'tools/call', params: { name: 'why', arguments: { id, kind: 'workflow', namespace: s.namespace } } });
   await until(async () => {
     const answer = await fetch(`http://${HTTP}/mcp`, { method: 'POST', headers: { 'content-type': 'application/json' }, body });
     return pattern.test((await answer.text()).replaceAll(/<\/?untrusted>/g, ''));
   }, `${pattern} about ${id}`);
-  const { stdout } = await promisify(execFile)(binary(), ['why', id, '--address', ADDRESS, '--namespace', s.namespace]);
-  return stdout.replaceAll(/\s+/g, ' ');
+  return until(async () => {
+    const { stdout } = await promisify(execFile)(binary(), ['why', id, '--address', ADDRESS, '--namespace', s.namespace]);
+    const said = stdout.replaceAll(/\s+/g, ' ');
+    return pattern.test(said) && said;
+  }, `${pattern} about ${id} on the command line`);
 }
 
 const rows = (page) => page.locator('#steps .step-name b').allInnerTexts();

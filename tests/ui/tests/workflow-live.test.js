@@ -5,6 +5,10 @@ import test from 'node:test';
 import { open } from '../src/browser.js';
 import { address, loan } from '../src/stage.js';
 
+/// Waits until the page learns that it is up to date, so that it is not reading itself again.
+const upToDate = (page) =>
+  page.waitForResponse(async (response) => response.url().endsWith('/version') && (await response.text()) === (await page.getAttribute('#version', 'data-version')));
+
 test('an open page follows the workflow, and leaves alone what somebody uses', async () => {
   const handle = await loan();
   const { page, close } = await open(address(handle));
@@ -14,6 +18,7 @@ test('an open page follows the workflow, and leaves alone what somebody uses', a
   await handle.signal('uploadDocument', 'late');
   await page.locator('.step-name b', { hasText: 'uploadDocument' }).waitFor();
   assert.ok(await first.evaluate((event) => event.open), 'an open event stays open');
+  await upToDate(page);
   await page.keyboard.press('.');
   await page.getByText('Held at').waitFor();
   await page.keyboard.press('.');
@@ -31,7 +36,7 @@ test('an idle page asks only for a short text', async () => {
   const handle = await loan();
   const { page, close } = await open(address(handle));
   const version = () => page.waitForResponse((response) => response.url().endsWith('/version'));
-  await version();
+  await upToDate(page);
   const asked = [];
   page.on('request', (request) => asked.push(new URL(request.url()).pathname));
   await version();
@@ -55,6 +60,8 @@ test('keys move between the parts of a page and between pages', async () => {
   await page.keyboard.press('/');
   assert.equal(await page.evaluate(() => document.activeElement.id), 'q');
   await page.keyboard.press('Escape');
+  // The second key must follow within 1.5 seconds.
+  await page.clock.setFixedTime(Date.now());
   await page.keyboard.press('g');
   await page.keyboard.press('o');
   await page.waitForURL(/default$/);

@@ -14,6 +14,8 @@ test('reset: earlier steps are kept, and the chosen one runs again', async () =>
   const row = (name) => page.locator('tr', { hasText: name });
   assert.match(await row('bookHotel').innerText(), /H-99231[\s\S]*kept/);
   assert.match(await row('cancelHotel').innerText(), /BookingLocked[\s\S]*runs again/);
+  // The script sends the form when the choice changes.
+  await page.waitForLoadState();
   await page.getByLabel('Before bookHotel').check();
   await row('bookHotel').getByText('runs again').waitFor();
   assert.match(await row('bookFlight').innerText(), /kept/);
@@ -66,6 +68,7 @@ test('start again: the input is the same, byte for byte, unless somebody changes
   await page.getByLabel('Workflow id').fill(`${handle.workflowId}-again`);
   await page.getByRole('button', { name: 'Start workflow' }).click();
   await page.locator('#side').getByText('{"id":  9007199254740993, "total": 12.00}').first().waitFor();
+  await page.waitForLoadState();
   assert.match(await page.locator('#side').innerText(), /3 of 3/);
   await close();
 });

@@ -29,7 +29,7 @@ test('a workflow that waits shows timers, signals, updates and its child', async
   await handle.signal('uploadDocument', 'payslip');
   await handle.signal('uploadDocument', 'passport');
   await handle.executeUpdate('setIncome', { args: [5000] });
-  await until(handle, (raw) => raw.workflowExecutionInfo.historyLength.toNumber() >= 27);
+  await until(handle, (raw) => !raw.pendingWorkflowTask);
   await checkPage(address(handle), 'workflow-waiting');
   const { page, close } = await open(address(handle));
   for (const step of ['uploadDocument', 'setIncome', 'CreditCheck', 'scoreApplicant', 'patience']) {

@@ -119,6 +119,7 @@ test('the search finds ids, a part of them, and filters', async () => {
   assert.equal(await found('order-14'), s.path('find?q=order-14'));
   assert.equal(await found("OrderTotal = 3 OR Country = 'X'"), "?query=OrderTotal = 3 OR Country = 'X'");
   const { page, close } = await open(address({ q: 'order-14' }));
+  await page.locator('#progress a[data-go-on]').waitFor({ state: 'detached' });
   assert.equal(await page.locator('[data-found] tr').count(), 10);
   await close();
 });
@@ -138,6 +139,8 @@ test('child workflows are hidden, and counted at their parents', async () => {
 test('the way back from a workflow leads to the filtered list', async () => {
   const { page, close } = await open(address({ query: 'OrderTotal = 2' }));
   await page.click('#rows >> text=order-102');
+  // The script adds the filter to the link.
+  await page.waitForLoadState();
   await page.click('.crumb a');
   await page.waitForURL(/query=/);
   assert.deepEqual(await ids(page), ['order-102']);
