@@ -16,6 +16,9 @@ use ui_kit::words::counted;
 use super::{list, run, step};
 use crate::frame::{Page, Place};
 
+/// How long "Run again" waits for the new run. That includes a commit, and perhaps the move of a shard.
+const START_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// A form about the run or the function in the address, which it is also sent to.
 async fn confirmation(
     view: &View,
@@ -85,7 +88,9 @@ pub(super) async fn rerun(view: View, mut typed: Typed) -> Response {
     };
     match typed.send(&view, request, Typed::refused).await {
         Some(new) => {
-            view.in_time(until_it_exists(&view, &new.function_run_id)).await;
+            let started = until_it_exists(&view, &new.function_run_id);
+            // After the timeout, the page of the run says that there is none.
+            let _ = tokio::time::timeout(START_TIMEOUT, started).await;
             Redirect::to(&view.link(["function-runs", &new.function_run_id])).into_response()
         }
         None => confirm_rerun(view, typed).await,
