@@ -7,7 +7,7 @@ import signal
 
 import commands as c
 from client import eventually
-from deadlines import responsive, warm_up
+from deadlines import responsive
 from http_api import repeating, request
 from leases import check_no_fence
 from members import PATIENCE, patiently
@@ -44,7 +44,6 @@ def test_all_nodes_know_a_worker_of_one_node(cluster):
     nodes = cluster.start(3)
     w, worker = Scene(nodes[0].client()), nodes[2].client()
     ids = give_activities(w, worker)
-    warm_up(*nodes)
 
     def assert_is_there(node):
         # If a node stalls and misses a ping, the others do without it for a moment.

@@ -154,9 +154,6 @@ def quotas_and_counts_are_those_of_all_nodes(nodes):
 )
 def test_it_does_not_matter_which_node_a_client_reaches(cluster, parts):
     nodes = start_secured(cluster)
-    for node in nodes:
-        # The first call as JSON decodes the API's descriptors, which would look like a stall.
-        node.admin.own("GET", "system-info")
     with same_members(cluster) as check:
         for node in nodes:
             node.admin = CheckingCaller(node.admin, check)

@@ -21,7 +21,8 @@ from client import (
     values_of,
 )
 from cold import ColdServer, finished, history_bytes
-from deadlines import responsive, warm_up
+from deadlines import responsive
+from http_api import warm_up
 from scene import Scene, reset
 
 NO_CACHE = ["--dynamic-config-value", "history.hostLevelCacheMaxSizeBytes=0"]

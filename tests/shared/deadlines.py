@@ -7,7 +7,6 @@ from typing import Any
 
 import grpc
 from client import Client
-from http_api import request
 from scene import Scene
 from windows import MissedWindow, Window, no_stall
 
@@ -41,12 +40,6 @@ def poll_activity_within(window: Window, scene: Scene) -> Any:
     while not (task := scene.poll_once(timeout=3, kind="Activity")).task_token:
         window.check()
     return task
-
-
-def warm_up(*servers: Any) -> None:
-    """A server decodes the API's descriptors for its first call as JSON. On a busy machine, that would look like a stall."""
-    for server in servers:
-        request("GET", "/api/v1/system-info", address=server.http_address)
 
 
 def responsive(*clients: Client, seconds: float = MARGIN) -> AbstractContextManager[None]:

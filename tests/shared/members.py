@@ -9,6 +9,7 @@ from contextlib import suppress
 
 import grpc
 from client import PATIENCE, Client, eventually
+from http_api import warm_up
 from own_server import binary, free_port
 from process import Process, kill_all
 
@@ -100,6 +101,7 @@ class Cluster:
         new = [self.add(options) for _ in range(count)]
         for node in new:
             node.await_readiness()
+            warm_up(node)
         self.await_shares(*((64 + index) // count for index in range(count)))
         return new
 
