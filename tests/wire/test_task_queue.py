@@ -6,6 +6,7 @@ import commands as c
 import pytest
 from client import IS_REFERENCE, PATIENCE, eventually, refused, seconds
 from deadlines import call_with_deadline
+from own_service import own
 from windows import Window
 
 
@@ -150,8 +151,9 @@ def test_partitions(w):
     assert partitions(w)[0].key == w.queue
 
 
-def test_only_the_reference_has_further_partitions(w):
-    further = [f"/_sys/{w.queue}/{n}" for n in (1, 2, 3)] if IS_REFERENCE else []
+def test_each_node_has_a_partition_and_the_reference_has_four(w):
+    count = 4 if IS_REFERENCE else len(own("DescribeCluster").json["nodes"])
+    further = [f"/_sys/{w.queue}/{n}" for n in range(1, count)]
     assert [p.key for p in partitions(w)] == [w.queue, *further]
 
 
