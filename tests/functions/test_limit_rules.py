@@ -209,15 +209,18 @@ def waiting_of_a_hundred_activities(shop, **rules):
     return lambda: sum(int(rule.get("waiting", 0)) for rule in shop.api("limit-rules")["rules"])
 
 
+# A debug build computes these keys for longer than a node's lease lasts, so these tests need a single server.
 COSTLY_KEY = 'task.memo.text.matches("a{200}b") ? "" : task.activityId'
 
 
+@pytest.mark.own_server
 def test_the_keys_of_one_workflow_task_share_a_limit_of_work(shop):
     waiting = waiting_of_a_hundred_activities(shop, costly=(COSTLY_KEY, 1))
     # The first ones have keys of their own. The others share the empty key.
     assert 0 < eventually(lambda: waiting() or None) < 98
 
 
+@pytest.mark.own_server
 def test_a_costly_rule_does_not_break_a_simple_one(shop):
     waiting = waiting_of_a_hundred_activities(shop, costly=(COSTLY_KEY, 100), simple=("'all'", 1))
     eventually(lambda: waiting() == 99)
