@@ -8,10 +8,13 @@ use proto::steadfast::jobs::v1::{AdvanceScheduler, JobState, Json, NewJob, Sched
 use crate::jobs::job::OpenJob;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Queue, Transaction, job_event, later, until};
+use crate::owned_rows::key;
 use crate::values::cron::Cron;
 
 /// How many further times are tried if their jobs exist already.
 const TIMES_TRIED: usize = 32;
+/// A time that is at most this far ahead may have passed when a read of the store ends.
+const NEAR_MS: u64 = 1000;
 
 /// The pattern of a scheduler, if the server must read it.
 pub(in crate::jobs) fn cron_of(scheduler: &Scheduler) -> Result<Option<Cron>, Refusal> {
@@ -51,7 +54,11 @@ fn with_exact_zone(scheduler: &Scheduler) -> Result<Scheduler, Refusal> {
 
 /// The form of BullMQ, whose workers rely on it.
 fn job_id(scheduler: &Scheduler, at: i64) -> String {
-    format!("repeat:{}:{at}", scheduler.id)
+    format!("{}{at}", job_id_prefix(scheduler))
+}
+
+fn job_id_prefix(scheduler: &Scheduler) -> String {
+    format!("repeat:{}:", scheduler.id)
 }
 
 pub(in crate::jobs) fn last_job_id(scheduler: &Scheduler) -> Option<String> {
@@ -200,6 +207,9 @@ impl Transaction<'_> {
         scheduler: &Scheduler,
         wanted: i64,
     ) -> Decided<Option<(i64, i64)>> {
+        if wanted <= later(self.time.of_jobs, NEAR_MS) {
+            self.read_ids_from(queue, scheduler, wanted)?;
+        }
         let mut at = wanted;
         for _ in 0..=TIMES_TRIED {
             if self.find(queue, &job_id(scheduler, at))?.is_none() {
@@ -209,6 +219,15 @@ impl Transaction<'_> {
             at = later(at, scheduler.every_ms.unwrap_or(1));
         }
         Ok(None)
+    }
+
+    /// Makes sure that the cache also knows the ids of later times. After a read, the operation begins again at a later time, and
+    /// may need another id. If it read one id at a time, it would never catch up.
+    fn read_ids_from(&mut self, queue: Queue, scheduler: &Scheduler, at: i64) -> Decided<()> {
+        let keys = self.keys(queue);
+        let all = key::with_prefix(keys.id(&job_id_prefix(scheduler)));
+        self.rows.scan(keys.id(&job_id(scheduler, at))..all.end, 1)?;
+        Ok(())
     }
 
     pub(super) fn advance_scheduler(&mut self, advance: &AdvanceScheduler) -> Decided<Scheduled> {

@@ -1,6 +1,8 @@
 //! Neither the cache, nor a late store, nor a crash may change an outcome. Two sets do the same random work. One of them gets each
 //! operation alone from a prompt store, and the other one gets all that can go wrong.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use super::world::{World, operation};
@@ -52,6 +54,11 @@ impl Work {
             job[name] = value;
         }
         job
+    }
+
+    fn note_taken(&mut self, text: &str, outcome: &Value) {
+        let jobs = outcome["jobs"].as_array().into_iter().flatten();
+        self.taken.extend(jobs.map(|job| (text[..1].to_owned(), job["id"].clone())));
     }
 
     fn next(&mut self) -> String {
@@ -126,8 +133,7 @@ fn run(seed: u64) {
         assert_eq!(rough.answer(ticket).unwrap(), expected, "seed {seed}: {texts:#?}");
         for (text, outcome) in texts.iter().zip(&expected) {
             assert_ne!(outcome["code"], "internal", "seed {seed}: {text}");
-            let jobs = outcome["jobs"].as_array().into_iter().flatten();
-            work.taken.extend(jobs.map(|job| (text[..1].to_owned(), job["id"].clone())));
+            work.note_taken(text, outcome);
         }
         confirmed += texts.len() as u64;
         let millis = work.below(400);
@@ -166,4 +172,37 @@ fn run(seed: u64) {
 #[test]
 fn outcomes_do_not_depend_on_the_cache_or_on_crashes() {
     crate::tests::random::seeds(20).for_each(run);
+}
+
+/// An operation begins again after each read. If one of its keys has the present time, it must not miss that key each time.
+#[test]
+fn each_operation_ends_although_the_clock_moves_during_reads() {
+    for seed in crate::tests::random::seeds(20) {
+        let mut work = Work { random: Random(seed), taken: Vec::new() };
+        let mut world = World::new();
+        world.read_time = Duration::from_millis(1 + work.below(200));
+        for _ in 0..200 {
+            if work.below(4) == 0 {
+                world.crash();
+            }
+            let text = work.next();
+            let reads = world.reads;
+            let outcome = world.call(&text);
+            assert!(world.reads - reads < 500, "seed {seed}: {text}");
+            work.note_taken(&text, &outcome);
+        }
+    }
+}
+
+#[test]
+fn a_scheduler_starts_and_goes_on_although_reads_take_longer_than_its_interval() {
+    let mut world = World::new();
+    world.read_time = Duration::from_millis(25);
+    let first = world.call(r#"a upsertScheduler {"id": "s", "everyMs": 10, "job": {}}"#);
+    assert_eq!(first["delayMs"], 0);
+    world.crash();
+    let take = r#"a take {"token": "t"}"#;
+    assert_eq!(world.call(take)["jobs"][0]["id"], first["id"]);
+    world.pass(10);
+    assert_eq!(world.call(take)["jobs"][0]["schedulerId"], "s");
 }

@@ -47,6 +47,8 @@ pub(super) struct World {
     pub(super) gone: BTreeSet<Ticket>,
     /// With it, the store is late at random.
     pub(super) delays: Option<Random>,
+    /// How far the clock moves during each read.
+    pub(super) read_time: Duration,
 }
 
 /// `text` has the queue, the operation and its arguments: `emails add {"name": "a"}`.
@@ -91,6 +93,7 @@ impl World {
             writes_max: 0,
             gone: BTreeSet::new(),
             delays: None,
+            read_time: Duration::ZERO,
         }
     }
 
@@ -225,6 +228,7 @@ impl World {
             && let Some(found) = self.found.take()
         {
             self.rows_read += found.iter().flatten().map(Vec::len).sum::<usize>();
+            self.time = self.time.after(self.read_time);
             self.set.rows_read(found);
         }
     }
