@@ -10,6 +10,7 @@ const { join } = require('node:path');
 const { test } = require('node:test');
 const { Job, Queue, Worker } = require('bullmq');
 const { steadfast } = require('..');
+const { MissedWindow, withTimeWindow } = require('../../../tests/shared/node');
 const { eventually, next, scene, url } = require('./support');
 
 const HOUR = 3_600_000;
@@ -52,18 +53,25 @@ for (const how of ['blocked', 'frozen']) {
   });
 }
 
-test('a job that a blocked process has got with its last report does not stall, and does not begin there', async (t) => {
-  const { name, queue, worker } = scene(t);
-  await queue.pause();
-  const { file, hears, end } = busyProcess(t, name, 3000);
-  const [, { id }] = await queue.addBulk([{ name: 'blocks afterwards', data: file }, { name: 'mail' }]);
-  await queue.resume();
-  await hears('blocks');
-  await eventually(async () => (await queue.getJobState(id)) === 'active');
-  worker(async () => {}, { ...STRICT, lockDuration: HOUR });
-  await assertRanOnce(queue, id);
-  assert.deepEqual(await end(), ['ran blocks afterwards']);
-});
+test('a job that a blocked process has got with its last report does not stall, and does not begin there', (t) =>
+  withTimeWindow(t.name, async (scale) => {
+    const { name, queue, worker } = scene(t);
+    const lockMs = 3000 * scale;
+    await queue.pause();
+    const { file, hears, end } = busyProcess(t, name, lockMs);
+    const [, { id }] = await queue.addBulk([{ name: 'blocks afterwards', data: file }, { name: 'mail' }]);
+    await waits(queue);
+    const lockEnd = performance.now() + lockMs;
+    await queue.resume();
+    await hears('blocks');
+    await eventually(async () => {
+      if (performance.now() > lockEnd) throw new MissedWindow('the first lock may have ended before its report');
+      return (await queue.getJobState(id)) === 'active';
+    });
+    worker(async () => {}, { ...STRICT, lockDuration: HOUR });
+    await assertRanOnce(queue, id);
+    assert.deepEqual(await end(), ['ran blocks afterwards']);
+  }));
 
 test('such a job begins there if its lock still holds', async (t) => {
   const { name, queue } = scene(t);
