@@ -46,9 +46,9 @@ pub(super) fn process_times(step: &mut Step<'_>) {
     let core = &step.state.core;
     let (processed_to, repeated_to) = (Timestamp(core.processed_to), Timestamp(core.repeated_to));
     if processed_to > now {
-        if !waits_for_clock(step) {
-            // The server may have noticed late that the clock was set back.
-            let from = step.now.set_back_to.clamp(now.before(LATE_MIN), now);
+        // The server may have noticed late that the clock was set back.
+        let from = step.now.set_back_to.clamp(now.before(LATE_MIN), now);
+        if !waits_for_clock(step, from) {
             step.change(ChangeKind::ProcessedTo(from.0));
         }
     } else if repeated_to <= now {
@@ -103,21 +103,22 @@ pub(super) fn process_times(step: &mut Step<'_>) {
 }
 
 /// The wall clock was set back, and is behind `processed_to`. Returns whether the schedule waits until the clock has caught
-/// up, so that it repeats no action. It goes on from the present time if it has processed nothing that comes again, or if
+/// up, so that it repeats no action. It goes on at `from` if it has processed nothing that comes again, or if
 /// it would stand still for long and leave out several actions.
-fn waits_for_clock(step: &mut Step<'_>) -> bool {
+fn waits_for_clock(step: &mut Step<'_>, from: Timestamp) -> bool {
     let now = step.time();
     let core = &step.state.core;
     let processed_to = Timestamp(core.processed_to);
     // The first time that the clock is set back, it may show a time before the schedule was created.
     let began = if core.repeated_to == 0 { Timestamp(core.create_time) } else { Timestamp::MIN };
     let mut processed_after = |at| match step.state.next_after(at, &mut step.budget) {
-        Next::At { actual, .. } if actual <= processed_to => Some(actual),
+        // Jitter does not matter, because the search for the next time goes by nominal times.
+        Next::At { nominal, .. } if nominal <= processed_to => Some(nominal),
         // The search takes too long, so the schedule waits.
         Next::NotUntil(searched) if searched < processed_to => Some(processed_to),
         _ => None,
     };
-    processed_after(now.max(began)).is_some()
+    processed_after(from.max(began)).is_some()
         && (processed_to.since(now) <= CLOCK_WAIT_MAX
             || processed_after(now).and_then(processed_after).is_none())
 }

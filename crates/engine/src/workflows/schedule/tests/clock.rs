@@ -177,6 +177,21 @@ fn a_time_that_passes_before_the_server_notices_a_correction_is_not_lost() {
     assert_eq!(world.take_log(), ["start 12:01:00"]);
 }
 
+#[test]
+fn a_step_back_that_is_noticed_within_the_jitter_repeats_no_action() {
+    let mut schedule = daily();
+    schedule.spec.as_mut().unwrap().jitter = Some(proto::Duration { seconds: 300, nanos: 0 });
+    let mut world = World::new(schedule);
+    world.pass(6 * HOUR + 5 * MINUTE);
+    assert_eq!(world.take_log(), ["start 18:00:00"]);
+    world.set_clock(-5 * MINUTE - 1);
+    world.sleep(1);
+    assert!(world.wall() < world.state().core.processed_to, "the action had no jitter");
+    notice(&mut world);
+    world.pass(HOUR);
+    assert_eq!(world.take_log(), [""; 0]);
+}
+
 /// A schedule that is due only within one minute. The clock is ahead for a moment, and shows this minute.
 #[test]
 fn a_short_correction_repeats_nothing_and_loses_nothing() {

@@ -97,6 +97,12 @@ fn random_lives_keep_count() {
     }
 }
 
+/// This seed sets the clock back by less than ten minutes, over a time that has had its action.
+#[test]
+fn a_short_step_back_repeats_no_time() {
+    life(1_798_719_996, Clients::None);
+}
+
 fn life(seed: u64, clients: Clients) {
     let mut random = Random(seed);
     let mut schedule = draw_schedule(&mut random);
