@@ -17,6 +17,8 @@ from process import Process
 
 BALANCER = Path(__file__).resolve().parents[1] / "cluster/balancer"
 TIME_SKIPPING = "frontend.WorkflowTimeSkippingEnabled=true"
+# By default, a server retires a connection after five minutes, and its polls end empty. An SDK polls again, but a wire test does not.
+SETTINGS = [f"--dynamic-config-value={setting}" for setting in (TIME_SKIPPING, "frontend.keepAliveMaxConnectionAge=0")]
 # Steadfast has these features by default.
 REFERENCE_FEATURES = [
     "frontend.WorkflowPauseEnabled=true",
@@ -36,7 +38,7 @@ def addresses(port, http_port, ui_port):
 @contextmanager
 def one_server(folder):
     ui_port = free_port()
-    flags = ["--db-filename", folder / "steadfast.db", "--ui-port", str(ui_port), "--dynamic-config-value", TIME_SKIPPING]
+    flags = ["--db-filename", folder / "steadfast.db", "--ui-port", str(ui_port), *SETTINGS]
     with Server(*flags) as server:
         yield addresses(*server.ports, ui_port)
         assert server.child.poll() is None, "the server has ended"
@@ -51,7 +53,7 @@ def three_nodes(folder):
         stack.callback(postgres.stop)
         cluster = Cluster(postgres, folder)
         stack.callback(cluster.end)
-        nodes = cluster.start(3, {"--ui-url": variables["STEADFAST_UI"], "--dynamic-config-value": TIME_SKIPPING})
+        nodes = cluster.start(3, {"--ui-url": variables["STEADFAST_UI"], **dict.fromkeys(SETTINGS, True)})
         routes = [
             route("grpc", port, [node.address for node in nodes]),
             route("http", http_port, [node.http_address for node in nodes]),
