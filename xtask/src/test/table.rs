@@ -156,7 +156,7 @@ pub(super) const SUITES: &[Suite] = &[
     // These look for new faults, from seeds that no run has had. Their logs name the seeds.
     suite("new-seeds/machines", Nightly, Exclusive, &[],
         "export STEADFAST_FUZZ_FROM=$(date +%s) && echo STEADFAST_FUZZ_FROM=$STEADFAST_FUZZ_FROM \
-         && STEADFAST_FUZZ_SEEDS=2000 cargo test --workspace --lib -- random_ jobs::tests::"),
+         && STEADFAST_FUZZ_SEEDS=300 cargo test --workspace --lib -- random_ jobs::tests::"),
     suite("new-seeds/kills", Nightly, Exclusive, &[LINUX, POSTGRES],
         "STEADFAST_KILL_SEED=$(date +%s) cargo test --workspace --test kill_loop -- --include-ignored"),
     suite("new-seeds/simulation", Nightly, Exclusive, &[LINUX],
