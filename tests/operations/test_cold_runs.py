@@ -22,7 +22,6 @@ from client import (
 )
 from cold import ColdServer, finished, history_bytes
 from deadlines import responsive
-from http_api import warm_up
 from scene import Scene, reset
 
 NO_CACHE = ["--dynamic-config-value", "history.hostLevelCacheMaxSizeBytes=0"]
@@ -212,7 +211,8 @@ def test_lists_do_without_a_bucket_that_hangs(warm):
     assert before[0]["detail"]
     with cooled(warm, 2) as server:
         hang(server)
-        warm_up(server)
+        # The first call as JSON takes longer, because it decodes the API's descriptors.
+        web(server, "GET", "/api/v1/system-info")
         with responsive(server.client, seconds=1):
             began = time.monotonic()
             assert summaries(server) == [{}, before[1]]

@@ -70,9 +70,3 @@ def get(path, **query):
 
 def post(path, body=None, **more):
     return request("POST", path, body, **more)
-
-
-def warm_up(server):
-    """A server decodes the API's descriptors for its first call as JSON. On a busy machine, that is a stall, and can cost a lease."""
-    # A path without a route is not counted or audited as a call.
-    request("GET", "/api/v1/no-route", address=server.http_address)

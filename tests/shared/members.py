@@ -9,7 +9,6 @@ from contextlib import suppress
 
 import grpc
 from client import PATIENCE, Client, eventually
-from http_api import warm_up
 from own_server import binary, free_port
 from process import Process, kill_all
 
@@ -101,7 +100,6 @@ class Cluster:
         new = [self.add(options) for _ in range(count)]
         for node in new:
             node.await_readiness()
-            warm_up(node)
         self.await_shares(*((64 + index) // count for index in range(count)))
         return new
 

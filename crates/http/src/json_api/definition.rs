@@ -1,13 +1,12 @@
 //! The definition of the API, the HTTP paths in its annotations, and how a request finds its RPC.
 
-use std::sync::LazyLock;
-
 use api::{OPERATOR_SERVICE, STEADFAST_SERVICE, WORKFLOW_SERVICE};
 use axum::http::Method;
-use base::descriptors;
 use base::error::WireError;
+use base::{descriptors, offload};
 use percent_encoding::percent_decode_str;
 use prost_reflect::{DescriptorPool, DynamicMessage, ExtensionDescriptor, MethodDescriptor};
+use tokio::sync::OnceCell;
 
 use super::fields;
 use super::fields::FieldPath;
@@ -47,16 +46,18 @@ pub(super) enum Found<'d> {
 }
 
 /// Created on the first request, because many servers never get one over HTTP.
-static DEFINITION: LazyLock<Result<Definition, String>> = LazyLock::new(Definition::read);
+static DEFINITION: OnceCell<Result<Definition, String>> = OnceCell::const_new();
 
 impl Definition {
     /// # Errors
     /// Never, as long as the test of the definition passes.
-    pub(super) fn get() -> Result<&'static Self, WireError> {
-        DEFINITION.as_ref().map_err(WireError::internal)
+    pub(super) async fn get() -> Result<&'static Self, WireError> {
+        // On a thread that serves requests, this could delay a heartbeat, and cost a busy node its lease.
+        let read = || offload::JSON.run(usize::MAX, Self::read);
+        DEFINITION.get_or_init(read).await.as_ref().map_err(WireError::internal)
     }
 
-    fn read() -> Result<Self, String> {
+    pub(super) fn read() -> Result<Self, String> {
         let pool = descriptors::pool()?.clone();
         let http = pool.get_extension_by_name(HTTP);
         let http = http.ok_or("the definition has no annotations")?;

@@ -49,7 +49,7 @@ pub(crate) async fn serve(
     request: Request<Body>,
 ) -> Response<Body> {
     let (_, outbound) = Format::of(&request);
-    let answered = match Definition::get() {
+    let answered = match Definition::get().await {
         Ok(definition) => answer(&frontend, caller, definition, request).await,
         Err(error) => Err(error),
     };
@@ -186,7 +186,7 @@ async fn document(
     content_type: &'static str,
     write: fn(&Definition) -> String,
 ) -> Response<Body> {
-    let definition = match Definition::get() {
+    let definition = match Definition::get().await {
         Ok(definition) => definition,
         Err(error) => return failure(&error, Format::default()),
     };

@@ -1,3 +1,5 @@
+use std::sync::LazyLock;
+
 use axum::http::{HeaderMap, Method};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -10,7 +12,8 @@ use super::format::Format;
 use super::*;
 
 fn definition() -> &'static Definition {
-    Definition::get().unwrap()
+    static DEFINITION: LazyLock<Definition> = LazyLock::new(|| Definition::read().unwrap());
+    &DEFINITION
 }
 
 fn message(name: &str) -> MessageDescriptor {
