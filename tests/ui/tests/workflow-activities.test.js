@@ -42,8 +42,10 @@ test("an activity's timeouts and task queue are changed", async () => {
   await page.getByRole('button', { name: 'Change' }).click();
   await page.getByText('This must be a time span').waitFor();
   await page.getByLabel('Time for all attempts').fill('3 h');
+  await page.getByLabel('Maximum number of attempts').fill('500');
   await page.getByRole('button', { name: 'Change' }).click();
   await page.getByText('3 h in total').first().waitFor();
+  await page.getByText('at most 500 attempts').first().waitFor();
   await page.goto(`${form}?only=queue&queue=other&total=1s`);
   assert.equal(await page.locator('main input:visible').count(), 1);
   await page.getByRole('button', { name: 'Change' }).click();
@@ -79,8 +81,10 @@ test('an activity is failed by hand while it runs', async () => {
 test('between two attempts, the next one can be made the last', async () => {
   const { handle, page, close } = await chosen('Complete by hand…');
   await page.getByRole('button', { name: 'Allow one more attempt' }).click();
-  // The step is folded once the last attempt has failed.
-  await page.getByText('at most 6 attempts').first().waitFor({ state: 'attached' });
+  // The page shows the new limit only until that attempt has failed, which may be at once.
+  await assert.rejects(handle.result(), ({ cause }) => cause.retryState === 'MAXIMUM_ATTEMPTS_REACHED');
+  const { events } = await handle.fetchHistory();
+  const started = events.findLast((event) => event.activityTaskStartedEventAttributes);
+  assert.equal(started.activityTaskStartedEventAttributes.attempt, 6);
   await close();
-  await assert.rejects(handle.result());
 });
