@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import subprocess
 import sys
 import time
@@ -72,12 +73,14 @@ class Shop:
         app = self.start(sdk, connects=connects)
 
         def register():
-            assert (reply := app.register()).status == 200, reply.text
+            reply = app.register()
+            # The app reports a dropped connection with a status of its own.
+            if re.search("fetch failed|ConnectError|ReadError|RemoteProtocolError", reply.text):
+                raise ConnectionError(reply.text)
             return reply
 
         if not connects:
-            # The app reports a dropped connection with a status of its own, so any failure is repeated.
-            self.repeating(register)
+            assert (reply := self.repeating(register)).status == 200, reply.text
         eventually(lambda: self.api("functions").get("functions"), PATIENCE)
         return app
 

@@ -2,12 +2,14 @@
 
 import json
 import os
+import time
 import urllib.error
 import urllib.parse
 import urllib.request
+from contextlib import suppress
 from http.client import IncompleteRead
 
-from client import ADDRESS, CALL_TIMEOUT, eventually
+from client import ADDRESS, CALL_TIMEOUT, PATIENCE
 
 HOST, PORT = ADDRESS.rsplit(":", 1)
 # By default, Steadfast's HTTP port is ten above the gRPC port. The reference of the suite uses the next port.
@@ -55,13 +57,13 @@ def request(method, path, body=None, headers=None, timeout=CALL_TIMEOUT, address
 
 def repeating(send):
     """Calls `send` until its reply is not 503. A node that is fenced also drops its connections. A repeat must do no harm."""
-
-    def attempt():
-        reply = send()
-        assert reply.status != 503, reply.text
-        return reply
-
-    return eventually(attempt, despite=(ConnectionError, IncompleteRead, urllib.error.URLError))
+    deadline = time.monotonic() + PATIENCE
+    while time.monotonic() < deadline:
+        with suppress(ConnectionError, IncompleteRead, urllib.error.URLError):
+            if (reply := send()).status != 503:
+                return reply
+        time.sleep(0.05)
+    return send()
 
 
 def get(path, **query):

@@ -8,6 +8,7 @@ import threading
 import uuid
 from collections import namedtuple
 from contextlib import closing
+from operator import call
 from pathlib import Path
 from urllib.parse import urlencode
 
@@ -60,8 +61,8 @@ class Stream:
             reply = connection.getresponse()
             return Reply(reply.status, reply.headers, reply.read())
 
-    def create(self, **headers):
-        reply = self.request("PUT", headers={"content-type": self.content_type, **headers})
+    def create(self, send=call, **headers):
+        reply = send(lambda: self.request("PUT", headers={"content-type": self.content_type, **headers}))
         assert reply.status in (200, 201), reply
         return self
 
@@ -82,10 +83,10 @@ class Stream:
     def events(self, headers=None, **query):
         return Events(self.begin(headers={**EVENT_SOURCE, **(headers or {})}, **query))
 
-    def token(self, ttl=None, **address):
+    def token(self, ttl=None, send=call, **address):
         """The reply of CreateStreamToken. Without an address, it is for a stream without an owner."""
         body = {"stream": {"name": self.name, **address}, "ttl": ttl}
-        reply = own("CreateStreamToken", body, headers=self.headers, address=self.server.http_address)
+        reply = send(lambda: own("CreateStreamToken", body, headers=self.headers, address=self.server.http_address))
         assert reply.status == 200, reply.text
         return reply.json
 

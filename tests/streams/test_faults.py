@@ -6,6 +6,7 @@ from contextlib import contextmanager
 
 import pytest
 from client import PATIENCE, eventually
+from http_api import repeating
 from leases import same_members
 from own_server import Server
 from secured import ADMIN_KEY, ADMIN_PASSWORD
@@ -86,8 +87,8 @@ def test_readers_on_all_nodes_outlast_takeovers(cluster):
     with same_members(cluster, but=nodes[1:]):
         # With so many streams, it is likely that each node has some.
         for index in range(9):
-            stream = eventually(Stream(nodes[0], headers=admin).create, despite=BROKEN)
-            token = eventually(stream.through(nodes[index % 3], admin).token, despite=BROKEN)["token"]
+            stream = Stream(nodes[0], headers=admin).create(send=repeating)
+            token = stream.through(nodes[index % 3], admin).token(send=repeating)["token"]
             writers.append(Writer(stream))
             ways = [stream.through(node) for node in nodes]
             followers.append([Follower(*ways[first:], *ways[:first], token=token) for first in range(3)])

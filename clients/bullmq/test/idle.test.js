@@ -59,15 +59,16 @@ test('a job that a blocked process has got with its last report does not stall, 
     const lockMs = 3000 * scale;
     await queue.pause();
     const { file, hears, end } = busyProcess(t, name, lockMs);
-    const [, { id }] = await queue.addBulk([{ name: 'blocks afterwards', data: file }, { name: 'mail' }]);
+    const [first, { id }] = await queue.addBulk([{ name: 'blocks afterwards', data: file }, { name: 'mail' }]);
     await waits(queue);
     const lockEnd = performance.now() + lockMs;
     await queue.resume();
     await hears('blocks');
-    await eventually(async () => {
-      if (performance.now() > lockEnd) throw new MissedWindow('the first lock may have ended before its report');
-      return (await queue.getJobState(id)) === 'active';
-    });
+    const isLate = () => performance.now() > lockEnd;
+    await eventually(() => isLate() || first.isCompleted());
+    const state = await queue.getJobState(id);
+    if (isLate()) throw new MissedWindow('the first lock may have ended before its report');
+    assert.equal(state, 'active');
     worker(async () => {}, { ...STRICT, lockDuration: HOUR });
     await assertRanOnce(queue, id);
     assert.deepEqual(await end(), ['ran blocks afterwards']);
