@@ -95,6 +95,12 @@ impl Transaction<'_> {
             self.go_on_reviewing(&row)
         } else if is_in(Table::Held) {
             self.held_is_due(&row)
+        } else if is_in(Table::Windows) {
+            self.window_is_due(row)
+        } else if is_in(Table::Pins) {
+            self.pin_is_due(&row)
+        } else if is_in(Table::SingletonLines) {
+            self.move_singleton_line(&row)
         } else if is_in(Table::Pauses) {
             self.work_off_backlog(&row)
         } else if is_in(Table::Crons) {

@@ -71,12 +71,15 @@ impl Transaction<'_> {
         event: &Event,
     ) -> Decided<bool> {
         let Some(row) = start_row(receiver, event) else { return Ok(false) };
-        Ok(self.rows.get(&row)?.is_some())
+        Ok(self.window_at(&row, event.time)?.is_some())
     }
 
     pub(super) fn remember_start_for_id(&mut self, receiver: [&str; 2], event: &Event) {
         if let Some(row) = start_row(receiver, event) {
-            self.count_in(row, 0, later(event.time, OWN_ID_TIME));
+            let function_id = if let ["function", id] = receiver { id } else { "" };
+            // The lines of a singleton's keys move at their own pace, so an earlier event may come second.
+            let begins = Timestamp(event.time).before(OWN_ID_TIME).0;
+            self.open_window(row, function_id, begins, later(event.time, OWN_ID_TIME));
         }
     }
 
@@ -156,7 +159,9 @@ impl Transaction<'_> {
         let outcomes = self
             .rows
             .scan(Table::Outcomes.row([])..keys::outcomes(self.head.kept_from).done(), 4 * PAGE);
+        let pinned_from = self.pinned_from();
         let (events, outcomes) = (self.rows.scan(Table::Events.key().range(), PAGE)?, outcomes?);
+        let pinned_from = pinned_from?;
         let mut has_removed = !outcomes.is_empty();
         outcomes.into_iter().for_each(|(key, _)| self.remove(key));
         let mut oldest = None;
@@ -164,6 +169,10 @@ impl Transaction<'_> {
             let time = signed_at(&key, 1);
             if self.expires(time) > now || time > self.head.dispatched {
                 oldest = Some(time);
+                break;
+            }
+            if time >= pinned_from {
+                oldest = Some(now);
                 break;
             }
             let event: Event = self.get(&key)?.unwrap_or_default();

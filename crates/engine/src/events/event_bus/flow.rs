@@ -15,7 +15,7 @@ use super::transaction::{Decided, Transaction, later};
 use crate::events::functions::config::{Batch, Debounce, Rate};
 use crate::events::functions::event::SIZE_MAX;
 use crate::events::functions::{Event, Expression, Function};
-use crate::values::formats::event_bus::{Held, Window};
+use crate::values::formats::event_bus::{Held, PendingRun, Window};
 
 const IDEMPOTENCY_TIME: Duration = Duration::from_secs(24 * 3600);
 pub(super) const SAME_ID: &str = "an event with the same id has started it within 24 hours";
@@ -54,8 +54,11 @@ impl Transaction<'_> {
             self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
         } else if let Some(debounce) = &function.debounce {
             self.debounce(function, debounce, event, parsed)?;
-        } else if self.start_run(function, vec![event.clone()], parsed)?.is_some() {
-            self.remember_start_for_id(["function", &function.id], event);
+        } else {
+            let counts_id = !event.own_id.is_empty();
+            let pending =
+                PendingRun { events: vec![event.clone()], counts_id, ..PendingRun::default() };
+            self.start_in_turn(function, pending, parsed)?;
         }
         Ok(())
     }
@@ -95,19 +98,16 @@ impl Transaction<'_> {
         event: &Event,
     ) -> Decided<bool> {
         let row = Table::Windows.row(keys::digest(&name));
-        let Window { count } = self.get(&row)?.unwrap_or_default();
-        if count < limit {
-            self.count_in(row, count, later(event.time, period));
+        let [_, function_id, _] = name;
+        let window = self.window_at(&row, event.time)?;
+        if window.as_ref().map_or(0, |window| window.count) >= limit {
+            return Ok(false);
         }
-        Ok(count < limit)
-    }
-
-    /// Counts a run in a window, which begins with its first one.
-    pub(super) fn count_in(&mut self, row: Bytes, count: u32, ends: i64) {
-        if count == 0 {
-            self.set_timer(ends, &row);
+        match window {
+            Some(window) => self.put(row, &Window { count: window.count + 1, ..window }),
+            None => self.open_window(row, function_id, event.time, later(event.time, period)),
         }
-        self.put(row, &Window { count: count + 1 });
+        Ok(true)
     }
 
     fn batch(
@@ -210,7 +210,10 @@ impl Transaction<'_> {
         })?;
         let around = self.around;
         match (around.catalog.function(&held.function_id), events.first().map(Event::parsed)) {
-            (Some(function), Some(parsed)) => self.start_run(function, events, &parsed).map(drop),
+            (Some(function), Some(parsed)) => {
+                let pending = PendingRun { events, ..PendingRun::default() };
+                self.start_in_turn(function, pending, &parsed)
+            }
             _ => {
                 events.iter().for_each(|event| {
                     self.drop_event(

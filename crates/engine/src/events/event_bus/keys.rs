@@ -105,6 +105,10 @@ pub(super) enum Table {
     Backlog = 28,
     /// By the digest of a run's id and a request's id: the id of the run that has repeated it, for a day.
     Reruns = 29,
+    /// By the digest of a singleton and a place: a `PendingRun`.
+    SingletonLines = 30,
+    /// By a time, and a run id or the key of a `PendingRun`: nothing. The events from this time on outlast their retention.
+    Pins = 31,
 }
 
 impl Table {
@@ -139,6 +143,10 @@ pub(super) fn timer(time: i64, row: &[u8]) -> Bytes {
 
 pub(super) fn backlog(function_id: &str) -> Key {
     Table::Backlog.key().bytes(&digest(&[function_id]))
+}
+
+pub(super) fn pin(time: i64, owner: &[u8]) -> Bytes {
+    Table::Pins.key().signed(time).bytes(owner).done()
 }
 
 pub(super) fn claim(run_id: &str, number: u64) -> Bytes {

@@ -5,7 +5,8 @@
 //! - [`request`]: what callers and runs ask for. [`agenda`]: what is due, in the order of time.
 //! - [`events`]: accepts events, and removes old ones. [`dispatch`]: passes one on.
 //! - [`flow`]: whether an event starts a run. [`runs`]: starts and ends. [`gates`]: permits for calls. [`waits`]: runs that wait.
-//! - [`pause`]: functions whose events wait. [`rerun`]: a run that repeats another one.
+//! - [`windows`]: what counts for a time. [`singletons`]: one run at a time.
+//! - [`pause`]: functions whose events wait. [`pins`]: the events that their runs will need. [`rerun`]: a run that repeats another one.
 //! - [`permits`]: the same gates for workflows and activities.
 //! - [`crons`], [`cancellations`], [`review`]: work that goes on by timers.
 //! - [`read`]: what needs nothing but the store. [`search`]: lists of events.
@@ -21,17 +22,20 @@ mod keys;
 pub mod lookup;
 mod pause;
 mod permits;
+mod pins;
 pub mod read;
 mod request;
 mod rerun;
 mod review;
 mod runs;
 pub mod search;
+mod singletons;
 mod state;
 #[cfg(test)]
 mod tests;
 mod transaction;
 mod waits;
+mod windows;
 
 pub use self::read::is_sent_event;
 pub use self::request::{Request, Response};

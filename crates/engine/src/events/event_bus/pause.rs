@@ -2,10 +2,11 @@
 //! retention.
 //!
 //! Flow control counts from the times of events, and its timers have their place among them. So until the backlog is empty, it also has
-//! the timers of the function's windows, debounces and batches. On the bus's own agenda, they would all be overdue.
+//! the timers of the function's debounces and batches. On the bus's own agenda, they would all be overdue.
 
 use bytes::Bytes;
 use prost::Message as _;
+use proto::steadfast::api::v1::HeldBack;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
 
@@ -19,6 +20,8 @@ use crate::values::formats::event_bus::{Held, Pause};
 
 /// Where the key of a timer's row begins in a key of the backlog.
 const ROW_AT: usize = keys::FILED_TIME_AT + size_of::<i64>();
+/// The time of an entry that comes after all events.
+pub(super) const END_OF_BACKLOG: i64 = i64::MAX;
 /// A transaction begins no further entry of a backlog after so many uses of rows.
 const USES_MAX: usize = 16 * PAGE;
 
@@ -30,6 +33,18 @@ fn cron_of<'p>(event: &Event, parsed: &'p Value) -> Option<&'p str> {
 impl Transaction<'_> {
     pub(super) fn pause_of(&mut self, function_id: &str) -> Decided<Option<Pause>> {
         if self.head.has_pauses { self.get(&Table::Pauses.row(function_id)) } else { Ok(None) }
+    }
+
+    /// Whether events of the past may still start runs of this function.
+    pub(super) fn is_behind(&mut self, function_id: &str) -> Decided<bool> {
+        let counts = self.get::<HeldBack>(&Table::Counts.row(function_id));
+        Ok(self.pause_of(function_id)?.is_some() || counts?.is_some_and(|it| it.paused > 0))
+    }
+
+    /// The time of the first entry in the backlog of a function, or [`END_OF_BACKLOG`].
+    pub(super) fn backlog_begins(&mut self, function_id: &str) -> Decided<i64> {
+        let first = self.rows.scan(keys::backlog(function_id).range(), 1)?.pop();
+        Ok(first.map_or(END_OF_BACKLOG, |(key, _)| signed_at(&key, keys::FILED_TIME_AT)))
     }
 
     fn look_for_pauses(&mut self) -> Decided {
@@ -96,15 +111,18 @@ impl Transaction<'_> {
         if self.pause_of(&function_id)?.is_none() {
             return self.release_held(row);
         }
-        self.rows
-            .set(keys::backlog(&function_id).signed(due).bytes(row).done(), Some(Bytes::new()));
+        self.put_off(&function_id, due, row);
         Ok(())
+    }
+
+    /// Puts the timer of a row into the backlog of a function.
+    pub(super) fn put_off(&mut self, function_id: &str, due: i64, row: &[u8]) {
+        self.put(keys::backlog(function_id).signed(due).bytes(row).done(), &());
     }
 
     /// The key of a timer, if it belongs into the backlog that this transaction works off.
     pub(super) fn timer_in_backlog(&self, time: i64, row: &[u8]) -> Option<Bytes> {
-        let id =
-            self.resumed.as_ref().filter(|_| Table::Windows.has(row) || Table::Held.has(row))?;
+        let id = self.resumed.as_ref().filter(|_| Table::Held.has(row))?;
         Some(keys::backlog(id).signed(time).bytes(row).done())
     }
 
@@ -146,7 +164,10 @@ impl Transaction<'_> {
     ) -> Decided {
         let (time, timed) =
             (signed_at(entry, keys::FILED_TIME_AT), entry.slice(ROW_AT.min(entry.len())..));
-        if !timed.is_empty() && time > now {
+        if Table::SingletonLines.has(&timed) {
+            self.set_timer(self.time(), &timed);
+            return Ok(());
+        } else if !timed.is_empty() && time > now {
             self.set_timer(time, &timed);
             return Ok(());
         }
@@ -154,6 +175,7 @@ impl Transaction<'_> {
         if Table::Held.has(&timed) {
             return self.release_held(&timed);
         } else if !timed.is_empty() {
+            // An earlier version has put the timer of a window here.
             self.remove(timed);
             return Ok(());
         }

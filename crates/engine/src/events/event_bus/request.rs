@@ -106,7 +106,7 @@ impl Transaction<'_> {
 
     fn serve_run(
         &mut self,
-        Requests { run_id, first, requests }: &Requests,
+        Requests { run_id, first, requests, nominal_end }: &Requests,
         part: usize,
         since: i64,
     ) -> Decided<Option<i64>> {
@@ -154,10 +154,13 @@ impl Transaction<'_> {
             Some(Kind::Report(report)) => {
                 self.tell(&report.to.run_id.clone(), news::Kind::Report(report))
             }
-            Some(Kind::Closed(true)) => {
-                return self.run_closed(run_id, &mut run, true).map(|()| None);
+            Some(Kind::Closed(is_gone)) => {
+                self.release_singleton(run_id, &mut run, *nominal_end)?;
+                if is_gone {
+                    return self.forget_run(run_id, &run).map(|()| None);
+                }
+                run.is_closed = true;
             }
-            Some(Kind::Closed(false)) => self.run_closed(run_id, &mut run, false)?,
             Some(Kind::Opened(_)) | None => {}
         }
         self.put(key, &Run { applied: number, ..run });

@@ -129,7 +129,7 @@ impl Transaction<'_> {
             .map(|event| Event { time: self.head.last_time, ..event.clone() })
             .collect();
         let start = Start { events, rerun_of: of.clone(), kept: kept.clone(), ..Start::default() };
-        let Some(run_id) = self.start_run_from(function, start, &first.parsed())? else {
+        let Some(run_id) = self.start_run(function, start, &first.parsed())? else {
             return Ok(None);
         };
         if let Some(EventId { time, .. }) = self.get(&Table::EventIds.row(&first.id))? {

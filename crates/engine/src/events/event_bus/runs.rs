@@ -18,7 +18,7 @@ use crate::machine::Message;
 use crate::owned_rows::outbox::Outbox;
 use crate::values::formats::event_bus::gate_use::Limit;
 use crate::values::formats::event_bus::{EventId, GateUse, Run};
-use crate::values::formats::functions::{Cancel, CancelOn, Opened, Resume, Start, StepOfRun, news};
+use crate::values::formats::functions::{CancelOn, Opened, Resume, Start, StepOfRun, news};
 use crate::values::time::Timestamp;
 
 /// A priority moves a run by at most so many seconds.
@@ -59,48 +59,27 @@ fn gates(function: &Function, event: &Value, work: &mut Work) -> Vec<GateUse> {
 }
 
 impl Transaction<'_> {
-    /// Starts a run, unless a singleton prevents that. Returns its id. `parsed` is the first event.
+    /// Starts a run, unless a singleton prevents that. Returns its id. `given` has the events, and what a pause or a rerun adds. `parsed`
+    /// is the first event.
     pub(super) fn start_run(
-        &mut self,
-        function: &Function,
-        events: Vec<Event>,
-        parsed: &Value,
-    ) -> Decided<Option<String>> {
-        self.start_run_from(function, Start { events, ..Start::default() }, parsed)
-    }
-
-    /// As [`Self::start_run`]. `given` has the events, and what a rerun adds.
-    pub(super) fn start_run_from(
         &mut self,
         function: &Function,
         given: Start,
         parsed: &Value,
     ) -> Decided<Option<String>> {
-        let Start { mut events, rerun_of, kept, .. } = given;
         let run_id = new_id(self.now);
-        let mut singleton_row = Bytes::new();
-        if let Some(singleton) = &function.singleton
-            && let Some(key) = self.key_if_any(&singleton.key, parsed)
+        let singleton = self.singleton_row(function, parsed);
+        if let Some(row) = &singleton
+            && !self.take_singleton(function, row, &run_id, &given)?
         {
-            singleton_row = Table::Singletons.row(keys::digest(&[&function.id, &key]));
-            if let Some(other) = self.get::<String>(&singleton_row)? {
-                if !singleton.cancels {
-                    let why = format!("singleton: the run {other} has not ended");
-                    events.iter().for_each(|event| {
-                        self.drop_event(&function.id, event, OutcomeKind::Skipped, &why)
-                    });
-                    return Ok(None);
-                }
-                let reason = format!("the run {run_id} has taken its place as a singleton");
-                self.tell(&other, news::Kind::Cancel(Cancel { reason, ..Cancel::default() }));
-                events.iter().take(1).for_each(|event| {
-                    self.note_run(event, &function.id, &other, OutcomeKind::Canceled)
-                });
-            }
-            self.put(singleton_row.clone(), &run_id);
+            return Ok(None);
         }
+        let Start { mut events, rerun_of, kept, nominal_start, nominal_cancel, .. } = given;
         let detail = if events.len() > 1 {
             format!("in a batch of {} events", events.len())
+        } else if nominal_start > 0 {
+            // A late run has waited already.
+            String::new()
         } else {
             self.slow_down_chain(&mut events).unwrap_or_default()
         };
@@ -109,6 +88,10 @@ impl Transaction<'_> {
             event.buckets.clear();
         }
         let time = events.iter().map(|event| event.time).max().unwrap_or_default();
+        let lateness = if nominal_start > 0 { self.time() - nominal_start } else { 0 };
+        if lateness > 0 {
+            self.pin_for_run(&run_id, time);
+        }
         let cancel_on = function.cancel_on.iter().map(|on| CancelOn {
             event: on.event.clone(),
             condition: on.condition.clone(),
@@ -135,13 +118,18 @@ impl Transaction<'_> {
             cancel_on: cancel_on.collect(),
             rerun_of,
             kept,
+            nominal_start,
+            nominal_cancel,
         };
         let run = Run {
             function_id: function.id.clone(),
             start_message: self.post(entry(&run_id, Message::StartFunctionRun(Box::new(start)))),
             gates: self.evaluate(|work| gates(function, parsed, work)),
             rank: due.saturating_sub((priority.clamp(-PRIORITY_MAX, PRIORITY_MAX) * 1e9) as i64),
-            singleton: singleton_row,
+            nominal_start: singleton.as_ref().map_or(0, |_| self.time() - lateness),
+            lateness,
+            cancels_itself: nominal_cancel > 0,
+            singleton: singleton.unwrap_or_default(),
             ..Run::default()
         };
         if !run.gates.is_empty() && due <= self.time() {
@@ -171,24 +159,15 @@ impl Transaction<'_> {
         Some(format!("after a pause, because more than {max} runs in a row have led to this event"))
     }
 
-    /// The run has closed. If it `is_gone`, it sends nothing more.
-    pub(super) fn run_closed(&mut self, run_id: &str, run: &mut Run, is_gone: bool) -> Decided {
-        let singleton = std::mem::take(&mut run.singleton);
-        if !singleton.is_empty()
-            && self.get::<String>(&singleton)?.is_some_and(|holder| holder == run_id)
-        {
-            self.remove(singleton);
+    /// The run has closed, and sends nothing more.
+    pub(super) fn forget_run(&mut self, run_id: &str, run: &Run) -> Decided {
+        if !run.gates.is_empty() {
+            // It may have ended before it asked for this one.
+            self.release(keys::claim(run_id, FIRST_CLAIM))?;
         }
-        run.is_closed = true;
-        if is_gone {
-            if !run.gates.is_empty() {
-                // It may have ended before it asked for this one.
-                self.release(keys::claim(run_id, FIRST_CLAIM))?;
-            }
-            self.remove(Table::Runs.row(run_id));
-            // If its answer was lost, the message could start the run again after the run's deletion.
-            self.remove(Outbox::key(run.start_message));
-        }
+        self.remove(Table::Runs.row(run_id));
+        // If its answer was lost, the message could start the run again after the run's deletion.
+        self.remove(Outbox::key(run.start_message));
         Ok(())
     }
 

@@ -94,6 +94,7 @@ impl Transaction<'_> {
         for event in &events {
             self.moment = event.time;
             if !wait.own_events.iter().any(|prefix| event.id.starts_with(prefix))
+                && !(wait.gap_from..wait.gap_to).contains(&event.time)
                 && self.evaluate(|work| condition.accepts(|| event.parsed(), work))
             {
                 self.satisfy(&stored, event);

@@ -55,6 +55,7 @@ impl State {
             true => calls
                 .chain(self.open_steps().filter_map(FunctionStep::deadline))
                 .chain(self.timeout().filter(|_| self.running.is_empty()))
+                .chain(self.superseded_at())
                 .min(),
             false => calls.min(),
         }
@@ -104,8 +105,12 @@ impl ExecutionState for State {
             .ok()
             .filter(|count| *count > 0)?;
         let requests = self.stored.outbox.get(..count)?.to_vec();
-        let requests =
-            Requests { run_id: self.id.to_string(), first: self.stored.answered + 1, requests };
+        let requests = Requests {
+            run_id: self.id.to_string(),
+            first: self.stored.answered + 1,
+            requests,
+            nominal_end: self.nominal_end(),
+        };
         Some(Envelope {
             seq,
             namespace_id: self.namespace_id(),

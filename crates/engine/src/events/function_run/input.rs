@@ -131,6 +131,9 @@ fn advance(step: &mut Step<'_>) {
     if step.state.is_open() {
         steps::end_due(step);
     }
+    if step.state.superseded_at().is_some_and(|at| at <= step.time()) {
+        close::cancel(step, "a later event has taken its place as a singleton");
+    }
     calls::advance(step);
 }
 

@@ -19,6 +19,7 @@ mod describe;
 pub mod endpoint;
 mod execution_state;
 mod input;
+mod lateness;
 pub mod listed;
 mod prices;
 mod replies;

@@ -58,13 +58,14 @@ impl State {
         let awaited = waits.filter_map(|step| Some(step.ended.as_ref()?.time));
         let triggers = self.start().events.iter().map(|event| event.time);
         let last_event = awaited.chain(triggers).max().unwrap_or_default();
-        Wait { own_events: self.own_events(), last_event, ..Wait::default() }
+        let since = self.nominal_waits_since();
+        Wait { own_events: self.own_events(since), since, last_event, ..Wait::default() }
     }
 
-    /// How the ids of the events begin that the run has sent since [`Self::waits_since`]. They are no replies.
-    fn own_events(&self) -> Vec<String> {
+    /// How the ids of the events begin that the run has sent since a time. They are no replies.
+    fn own_events(&self, since: i64) -> Vec<String> {
         let ended = self.stored.steps.values().filter_map(|step| step.ended.as_ref());
-        let recent = ended.filter(|ended| ended.time >= self.waits_since());
+        let recent = ended.filter(|ended| ended.time >= since);
         let ids = recent.flat_map(|ended| sent_ids(&ended.result));
         let mut prefixes = Vec::from_iter(ids.filter_map(|id| id.get(..PREFIX_LENGTH)));
         prefixes.dedup();

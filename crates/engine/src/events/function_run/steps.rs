@@ -177,14 +177,21 @@ fn begin(
     let (kind, request) = match kind {
         OperationKind::Sleep(until) => {
             new.due = due(Some(until));
+            if let When::At(date) = until
+                && step.state.has_started_late()
+            {
+                new.date = date.0;
+            }
             (StepKind::Sleep, None)
         }
         OperationKind::WaitForEvent { event, condition, timeout } => {
             let known = own_event.known(step.state, &condition)?;
             (new.target, new.condition, new.due) = (event.clone(), condition.clone(), due(timeout));
-            let Wait { own_events, last_event, .. } =
+            let Wait { own_events, since, last_event, .. } =
                 own_event.look_back.get_or_insert_with(|| step.state.look_back()).clone();
-            let wait = Wait { own_events, last_event, begin_time: now.0, ..wait };
+            let (gap_from, gap_to) = step.state.gap(timeout, now).unwrap_or_default();
+            let wait = Wait { own_events, since, last_event, gap_from, gap_to, ..wait };
+            let wait = Wait { begin_time: now.0, ..wait };
             let wait = Wait { name: event, condition, known, until: new.due, ..wait };
             (StepKind::WaitForEvent, Some(Request::Wait(wait)))
         }

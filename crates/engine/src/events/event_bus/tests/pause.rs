@@ -1,10 +1,11 @@
 //! docs/guides/functions.md#pause
 
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed, Running};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::world::{DAY, World, story};
-use crate::events::event_bus::Request;
+use crate::events::event_bus::{Request, Rerun};
+use crate::tests::random::Random;
 
 fn pause(world: &mut World) {
     world.ask(Request::Pause { function_id: "f".to_owned(), reason: String::new() });
@@ -125,4 +126,212 @@ fn an_event_during_the_pause_cancels_the_run_of_an_earlier_one() {
         world.until(5);
         assert_eq!(world.statuses("f"), [Canceled, Completed]);
     });
+}
+
+#[test]
+fn the_events_for_cancellations_and_waits_outlast_their_retention() {
+    let same = "async.data.n == event.data.n";
+    let wait = json!({"id": "w", "op": "WaitForEvent", "name": "reply", "opts": {"if": same}});
+    let debounce = json!({"period": "10s", "key": "event.data.n"});
+    let function = json!({"id": "f", "debounce": debounce, "cancel": [{"event": "stop", "if": same}], "program": [wait]});
+    story(&function, |world| {
+        world.send("f", 1, "");
+        world.send("stop", 1, "");
+        pause(world);
+        send_at(world, &[20, 30]);
+        world.send("stop", 20, "");
+        world.send("reply", 30, "");
+        world.until(10 * DAY);
+        resume(world);
+        world.until(15 * DAY);
+        assert_eq!(world.statuses("f"), [Canceled, Canceled, Completed]);
+        world.is_clean();
+    });
+}
+
+#[test]
+fn a_pause_for_which_nothing_waits_keeps_no_events() {
+    story(&json!({"id": "f"}), |world| {
+        pause(world);
+        world.send("other", 0, "");
+        world.until(2 * DAY);
+        resume(world);
+        world.is_clean();
+    });
+}
+
+#[test]
+fn a_late_run_gives_a_reply_its_whole_timeout() {
+    let wait =
+        json!({"id": "w", "op": "WaitForEvent", "name": "reply", "opts": {"timeout": "10s"}});
+    story(&json!({"id": "f", "program": [{"id": "ask"}, wait]}), |world| {
+        pause(world);
+        world.send("f", 0, "");
+        world.until(50);
+        world.send("reply", 50, "");
+        world.until(100);
+        resume(world);
+        world.until(109);
+        world.send("reply", 109, "");
+        assert_eq!(world.output("f")["w"]["data"]["n"], 109);
+    });
+}
+
+fn singleton(mode: &str) -> Value {
+    json!({"id": "f", "singleton": {"mode": mode, "key": "event.data.key"}, "program": [{"id": "a", "takes": 5}]})
+}
+
+/// Pauses the function, and sends events 10 seconds apart.
+fn backlog_of(world: &mut World, keys: &[&str]) {
+    pause(world);
+    for (n, key) in (0..).zip(keys) {
+        world.until(u64::from(n) * 10);
+        world.send("f", n, key);
+    }
+    world.until(100);
+}
+
+#[test]
+fn each_key_of_a_singleton_works_its_backlog_off_run_by_run() {
+    for mode in ["skip", "cancel"] {
+        story(&singleton(mode), |world| {
+            backlog_of(world, &["x", "x", "y"]);
+            resume(world);
+            world.send("f", 3, "x");
+            world.until(5 * DAY);
+            world.has_run(&["a(0) at 100", "a(1) at 105", "a(2) at 100", "a(3) at 110"]);
+            world.is_clean();
+        });
+    }
+}
+
+#[test]
+fn the_line_of_a_singleton_waits_for_a_second_pause_and_for_a_rerun() {
+    story(&singleton("skip"), |world| {
+        backlog_of(world, &["x", "x"]);
+        resume(world);
+        pause(world);
+        world.until(200);
+        world.crash_until(200);
+        let rerun = Rerun::new(world.runs("f").remove(0), "", String::new()).unwrap();
+        world.ask(Request::Rerun(Box::new(rerun)));
+        resume(world);
+        world.until(5 * DAY);
+        world.has_run(&["a(0) at 100", "a(0) at 200", "a(1) at 205"]);
+        world.is_clean();
+    });
+}
+
+/// The events of the runs that have completed, with the events that their waits have got.
+fn work_done(function: &Value, seed: u64, has_pause: bool) -> Vec<String> {
+    const EVENTS: usize = 14;
+    let (mut world, mut random) = (World::new(function, seed), Random(seed));
+    // An event that waits does not cancel a run from before the pause.
+    let latest = if function["singleton"]["mode"] == "cancel" { 1 } else { EVENTS / 2 };
+    let (paused_before, mut time) = (random.below(latest), 0);
+    for n in 0..EVENTS {
+        // No span in the functions is a multiple of 100 seconds, so the order of two moments is always clear.
+        time += [100, 100, 100, 200, 500, 50_000][random.below(6)];
+        world.until(time);
+        if has_pause && n == paused_before {
+            pause(&mut world);
+        }
+        let name = ["f", "f", "reply"][random.below(3)];
+        let key = random.below(2);
+        let id = random.percent(40).then(|| key.to_string());
+        world.send_all(&json!({"name": name, "id": id, "data": {"n": n, "key": key}}));
+    }
+    world.until(time + 3 * DAY);
+    resume(&mut world);
+    world.until(time + 20 * DAY);
+    world.is_clean();
+    let runs = world.runs("f").into_iter().filter(|run| run.status() == Completed);
+    let numbers = |json: &str| {
+        let after_n = json.split(r#""n":"#).skip(1);
+        Vec::from_iter(after_n.map(|rest| rest.split(['}', ',']).next().unwrap().to_owned()))
+    };
+    runs.map(|run| format!("{:?} {:?}", numbers(&run.events_json), numbers(&run.output_json)))
+        .collect()
+}
+
+#[test]
+fn the_same_work_runs_with_a_pause_and_without() {
+    let key = "event.data.key";
+    let wait =
+        |id| json!({"id": id, "op": "WaitForEvent", "name": "reply", "opts": {"timeout": "211s"}});
+    let nap = json!({"id": "nap", "op": "Sleep", "name": "113s"});
+    let options = [
+        json!({}),
+        json!({"idempotency": key}),
+        json!({"rateLimit": {"limit": 2, "period": "450s"}}),
+        json!({"batchEvents": {"maxSize": 3, "timeout": "17s"}}),
+        json!({"debounce": {"period": "117s", "key": key}}),
+        json!({"singleton": {"mode": "skip", "key": key}}),
+        json!({"singleton": {"mode": "cancel", "key": key}}),
+        json!({"singleton": {"mode": "skip", "key": "1"}, "debounce": {"period": "17s"}}),
+    ];
+    let programs =
+        [json!([nap]), json!([wait("w")]), json!([{"id": "a"}, wait("v"), nap, wait("w")])];
+    for (options, program) in options.iter().flat_map(|it| programs.iter().map(move |p| (it, p))) {
+        let mut function = options.clone();
+        (function["id"], function["program"]) = (json!("f"), program.clone());
+        for seed in 0..4 {
+            let expected = work_done(&function, seed, false);
+            assert!(!expected.is_empty());
+            assert_eq!(work_done(&function, seed, true), expected, "seed {seed} of {function}");
+        }
+    }
+}
+
+#[test]
+fn a_singleton_cancels_a_late_run_that_takes_longer_than_the_time_to_the_next_event() {
+    let mut function = singleton("cancel");
+    function["program"] = json!([{"id": "a"}, {"id": "nap", "op": "Sleep", "name": "15s"}]);
+    story(&function, |world| {
+        backlog_of(world, &["x", "x", "y", "x"]);
+        resume(world);
+        world.until(5 * DAY);
+        world.has_run(&["a(0) at 100", "a(1) at 100", "a(2) at 100", "a(3) at 115"]);
+        assert_eq!(world.statuses("f"), [Canceled, Completed, Completed, Completed]);
+        world.is_clean();
+    });
+}
+
+#[test]
+fn a_late_run_of_a_singleton_passes_no_date_that_comes_after_its_successor() {
+    let mut function = singleton("cancel");
+    for (date, last) in
+        [("2026-01-01T00:00:50Z", "a(1) at 100"), ("2026-01-01T00:02:30Z", "a(2) at 150")]
+    {
+        function["program"] = json!([{"id": "nap", "op": "Sleep", "name": date}, {"id": "a"}]);
+        story(&function, |world| {
+            backlog_of(world, &["x", "x"]);
+            resume(world);
+            world.until(140);
+            if world.log.is_empty() {
+                world.send("f", 2, "x");
+            }
+            world.until(DAY);
+            world.has_run(&[last]);
+        });
+    }
+}
+
+#[test]
+fn a_late_run_gets_its_event_after_a_sleep_that_is_longer_than_the_retention() {
+    let wait = json!({"id": "w", "op": "WaitForEvent", "name": "reply"});
+    story(
+        &json!({"id": "f", "program": [{"id": "nap", "op": "Sleep", "name": "5d"}, wait]}),
+        |world| {
+            pause(world);
+            world.send("f", 0, "");
+            world.until(4 * DAY);
+            resume(world);
+            world.until(6 * DAY);
+            world.send("reply", 1, "");
+            world.until(15 * DAY);
+            assert_eq!(world.statuses("f"), [Completed]);
+            world.is_clean();
+        },
+    );
 }

@@ -168,8 +168,13 @@ impl World {
 
     pub(super) fn ask(&mut self, request: Request) -> Response {
         let ticket = self.bus.submit(request);
+        // A bus that is loaded again uses its tickets again.
+        while !self.responses.contains_key(&ticket) {
+            assert!(self.step());
+        }
+        let response = self.responses.remove(&ticket).unwrap();
         self.settle();
-        self.responses.remove(&ticket).unwrap()
+        response
     }
 
     pub(super) fn events(&mut self, events: &Value) -> Vec<Event> {

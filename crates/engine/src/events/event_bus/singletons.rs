@@ -1,0 +1,244 @@
+//! One run at a time for each key (docs/guides/flow-control.md#after-a-pause).
+//!
+//! Whether an event meets an open run depends on how long that run takes. After a pause, this is only known when the run has ended. So the
+//! events of a key wait in a line, and each is judged by *nominal* times: those that it and the run would have had without the pause.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
+use serde_json::Value;
+
+use super::flow::SAME_ID;
+use super::keys::{self, Table};
+use super::pause::END_OF_BACKLOG;
+use super::transaction::{Decided, Transaction, later};
+use crate::events::functions::{Event, Function};
+use crate::owned_rows::key::with_prefix;
+use crate::values::formats::event_bus::{PendingRun, Run};
+use crate::values::formats::functions::{Cancel, Start, news};
+
+/// A late run may be open only because it waits for a permit. So the line skips no event for an open run until this much later.
+const SKIP_DELAY: Duration = Duration::from_secs(24 * 3600);
+
+/// A singleton has the same digest in the tables of holders, lines and windows.
+fn in_table(table: Table, row: &[u8]) -> Bytes {
+    table.row(row.get(1..).unwrap_or_default())
+}
+
+fn skips(function: &Function) -> bool {
+    function.singleton.as_ref().is_some_and(|singleton| !singleton.cancels)
+}
+
+fn pin_of(pending: &PendingRun, key: &[u8]) -> Bytes {
+    keys::pin(pending.events.iter().map(|event| event.time).max().unwrap_or_default(), key)
+}
+
+impl Transaction<'_> {
+    /// `None` if no singleton applies to this event.
+    pub(super) fn singleton_row(&mut self, function: &Function, parsed: &Value) -> Option<Bytes> {
+        let key = self.key_if_any(&function.singleton.as_ref()?.key, parsed)?;
+        Some(Table::Singletons.row(keys::digest(&[&function.id, &key])))
+    }
+
+    fn holder(&mut self, row: &Bytes) -> Decided<Option<Run>> {
+        let Some(run_id) = self.get::<String>(row)? else { return Ok(None) };
+        self.get(&Table::Runs.row(run_id))
+    }
+
+    fn first_in(&mut self, line: &Bytes) -> Decided<Option<(Bytes, PendingRun)>> {
+        let Some((key, _)) = self.rows.scan(with_prefix(line.clone()), 1)?.pop() else {
+            return Ok(None);
+        };
+        Ok(self.get(&key)?.map(|pending| (key, pending)))
+    }
+
+    /// Starts a run, or lets it wait in the line of its singleton. `parsed` is the first event.
+    pub(super) fn start_in_turn(
+        &mut self,
+        function: &Function,
+        pending: PendingRun,
+        parsed: &Value,
+    ) -> Decided {
+        if let Some(row) = self.singleton_row(function, parsed)
+            && self.must_wait(function, &row)?
+        {
+            let (function_id, nominal_start) = (function.id.clone(), self.moment);
+            let pending = PendingRun { function_id, nominal_start, ..pending };
+            return self.join_singleton_line(function, &row, pending);
+        }
+        let nominal_start = if self.resumed.is_some() { self.moment } else { 0 };
+        self.start_pending(function, PendingRun { nominal_start, ..pending }, 0, parsed)
+    }
+
+    fn must_wait(&mut self, function: &Function, row: &Bytes) -> Decided<bool> {
+        let (holder, is_behind) = (self.holder(row), self.is_behind(&function.id));
+        let is_late = self.resumed.is_some();
+        // A rerun can begin during a pause, after the events that wait.
+        let may_miss = |run: Run| run.lateness > 0 || is_late && run.nominal_start > self.moment;
+        let is_undecided = if skips(function) { holder?.is_some_and(may_miss) } else { is_late };
+        let line = in_table(Table::SingletonLines, row);
+        Ok(is_undecided || is_behind? && self.first_in(&line)?.is_some())
+    }
+
+    fn join_singleton_line(
+        &mut self,
+        function: &Function,
+        row: &Bytes,
+        mut pending: PendingRun,
+    ) -> Decided {
+        let (line, cancels) = (in_table(Table::SingletonLines, row), !skips(function));
+        // Such a singleton starts each run, so a duplicate must not join the line and cancel it.
+        if cancels && std::mem::take(&mut pending.counts_id) {
+            for event in &pending.events {
+                self.remember_start_for_id(["function", &function.id], event);
+            }
+        }
+        self.head.last_place += 1;
+        let key = Bytes::from([&line[..], &self.head.last_place.to_be_bytes()].concat());
+        self.pin_for_line(pin_of(&pending, &key));
+        self.put(key, &pending);
+        self.set_timer(self.time(), &line);
+        let why = "singleton: it waits for the runs of earlier events after a pause";
+        for event in &pending.events {
+            self.note_function(&pending.function_id, event, OutcomeKind::Held, "", why);
+        }
+        self.change_counts(&pending.function_id, |it| it.paused += pending.events.len() as i64)
+    }
+
+    /// Starts or skips the first run in a line, if its time has come.
+    pub(super) fn move_singleton_line(&mut self, line: &Bytes) -> Decided {
+        let Some((key, pending)) = self.first_in(line)? else { return Ok(()) };
+        let (around, id) = (self.around, &pending.function_id);
+        let is_paused = self.pause_of(id)?.is_some_and(|pause| !pause.is_resumed);
+        let Some(function) = around.catalog.function(id).filter(|_| !is_paused) else {
+            self.put_off(id, END_OF_BACKLOG, line);
+            // This leaves a pause that exists as it is.
+            return self.pause(id, "no app had the function when its events were due");
+        };
+        if !self.may_move(function, line, &pending)? {
+            return Ok(());
+        }
+        self.unpin_for_line(&pin_of(&pending, &key));
+        self.remove(key);
+        self.set_timer(self.time(), line);
+        self.change_counts(id, |counts| counts.paused -= pending.events.len() as i64)?;
+        self.moment = pending.nominal_start;
+        let parsed = pending.events.first().map(Event::parsed).unwrap_or_default();
+        let successor = if skips(function) { None } else { self.first_in(line)? };
+        let nominal_cancel = successor.map_or(0, |(_, next)| next.nominal_start);
+        self.start_pending(function, pending, nominal_cancel, &parsed)
+    }
+
+    /// If a line must wait, this sees to its next try. The end of the holder causes one, too.
+    fn may_move(&mut self, function: &Function, line: &Bytes, first: &PendingRun) -> Decided<bool> {
+        let holder = self.holder(&in_table(Table::Singletons, line))?;
+        if skips(function) {
+            let Some(holder) = holder else { return Ok(true) };
+            let met_at = first.nominal_start.max(holder.nominal_start) + holder.lateness;
+            let due = later(met_at, SKIP_DELAY);
+            if due > self.time() {
+                self.set_timer(due, line);
+            }
+            return Ok(due <= self.time());
+        }
+        // A run must know its successor, so the line waits for the end of the backlog.
+        if self.backlog_begins(&function.id)? < END_OF_BACKLOG {
+            self.put_off(&function.id, END_OF_BACKLOG, line);
+            return Ok(false);
+        }
+        Ok(holder.is_none_or(|holder| !holder.cancels_itself))
+    }
+
+    fn start_pending(
+        &mut self,
+        function: &Function,
+        pending: PendingRun,
+        nominal_cancel: i64,
+        parsed: &Value,
+    ) -> Decided {
+        let PendingRun { events, nominal_start, counts_id, .. } = pending;
+        let receiver = ["function", &function.id];
+        let with_id = events.first().filter(|_| counts_id).cloned();
+        // An event with the same id may have been ahead of it in a line.
+        if let Some(event) = &with_id
+            && self.has_started_for_id(receiver, event)?
+        {
+            self.drop_event(&function.id, event, OutcomeKind::Skipped, SAME_ID);
+            return Ok(());
+        }
+        let start = Start { events, nominal_start, nominal_cancel, ..Start::default() };
+        if self.start_run(function, start, parsed)?.is_some()
+            && let Some(event) = &with_id
+        {
+            self.remember_start_for_id(receiver, event);
+        }
+        Ok(())
+    }
+
+    /// Makes a new run the holder of a singleton. Returns false if the singleton skips its events instead.
+    pub(super) fn take_singleton(
+        &mut self,
+        function: &Function,
+        row: &Bytes,
+        run_id: &str,
+        start: &Start,
+    ) -> Decided<bool> {
+        let holder = self.get::<String>(row)?;
+        if skips(function)
+            && let Some(why) = self.why_skipped(row, holder.as_deref(), start.nominal_start)?
+        {
+            for event in &start.events {
+                self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
+            }
+            return Ok(false);
+        }
+        if let Some((other, event)) = holder.zip(start.events.first()) {
+            let reason = format!("the run {run_id} has taken its place as a singleton");
+            self.tell(&other, news::Kind::Cancel(Cancel { reason, ..Cancel::default() }));
+            self.note_run(event, &function.id, &other, OutcomeKind::Canceled);
+        }
+        self.put(row.clone(), &run_id.to_owned());
+        Ok(true)
+    }
+
+    fn why_skipped(
+        &mut self,
+        row: &Bytes,
+        holder: Option<&str>,
+        nominal_start: i64,
+    ) -> Decided<Option<String>> {
+        if let Some(other) = holder {
+            return Ok(Some(format!("singleton: the run {other} has not ended")));
+        }
+        let window = in_table(Table::Windows, row);
+        let was_open = nominal_start > 0 && self.window_at(&window, nominal_start)?.is_some();
+        Ok(was_open
+            .then(|| "singleton: without the pause, it would have met an open run".to_owned()))
+    }
+
+    /// A run has closed. `nominal_end` is 0 unless it was late.
+    pub(super) fn release_singleton(
+        &mut self,
+        run_id: &str,
+        run: &mut Run,
+        nominal_end: i64,
+    ) -> Decided {
+        let row = std::mem::take(&mut run.singleton);
+        if run.cancels_itself && !row.is_empty() {
+            // Its line waits for it, also if a rerun has taken its place.
+            self.set_timer(self.time(), &in_table(Table::SingletonLines, &row));
+        }
+        if row.is_empty() || self.get::<String>(&row)?.is_none_or(|holder| holder != run_id) {
+            return Ok(());
+        }
+        if self.is_behind(&run.function_id)? {
+            let ends = if nominal_end > 0 { nominal_end } else { self.time() - run.lateness };
+            let window = in_table(Table::Windows, &row);
+            self.open_window(window, &run.function_id, run.nominal_start, ends);
+            self.set_timer(self.time(), &in_table(Table::SingletonLines, &row));
+        }
+        self.remove(row);
+        Ok(())
+    }
+}

@@ -1,0 +1,82 @@
+//! A pause makes a run *late*: each of its steps comes after the *nominal* time that it would have had. Its waits must still get the
+//! events of that time (docs/guides/flow-control.md#after-a-pause).
+
+use proto::steadfast::api::v1::function_step::Kind as StepKind;
+
+use super::state::State;
+use crate::events::functions::when::When;
+use crate::values::formats::function_run::FunctionStep;
+use crate::values::time::Timestamp;
+
+/// The time of the event that has ended a step.
+fn awaited_event(step: &FunctionStep) -> Option<i64> {
+    let ended = step.ended.as_ref().filter(|_| step.kind() == StepKind::WaitForEvent)?;
+    (!ended.source_id.is_empty()).then_some(ended.time)
+}
+
+impl State {
+    pub(super) fn has_started_late(&self) -> bool {
+        self.start().nominal_start > 0
+    }
+
+    /// When its first call was due.
+    fn first_due(&self) -> i64 {
+        self.stored.created.time.max(self.start().not_before())
+    }
+
+    /// How late the run is now, in nanoseconds.
+    fn lateness(&self) -> i64 {
+        self.lateness_since(self.first_due())
+    }
+
+    /// A run catches up while it waits for an event or a date, because no pause moves these.
+    fn lateness_since(&self, began: i64) -> i64 {
+        if !self.has_started_late() {
+            return 0;
+        }
+        let at_first = began - self.start().nominal_start.max(self.start().not_before());
+        let ended = self.stored.steps.values().filter(|step| step.ended.is_some());
+        let after_steps = ended.filter_map(|step| {
+            let fixed_end = awaited_event(step).or((step.date > 0).then_some(step.date))?;
+            Some(step.begin_time - fixed_end)
+        });
+        after_steps.fold(at_first, i64::min).max(0)
+    }
+
+    /// A wait that begins now looks back to this time. No event reaches a run twice.
+    pub(super) fn nominal_waits_since(&self) -> i64 {
+        let awaited = self.stored.steps.values().filter_map(awaited_event);
+        let triggers = self.start().events.iter().map(|event| event.time);
+        let nominal = awaited.chain(triggers).fold(self.waits_since() - self.lateness(), i64::max);
+        nominal.min(self.waits_since())
+    }
+
+    /// For a wait that begins now: the time between its nominal timeout and its real beginning.
+    pub(super) fn gap(&self, timeout: Option<When>, now: Timestamp) -> Option<(i64, i64)> {
+        let lateness = Some(self.lateness()).filter(|lateness| *lateness > 0)?;
+        let nominal_timeout = timeout?.from(Timestamp(now.0 - lateness));
+        Some((nominal_timeout.0, self.waits_since().max(self.first_due())))
+    }
+
+    /// 0 unless a late run has closed. The wait for its first call does not count, because a resume starts many runs at once.
+    pub(super) fn nominal_end(&self) -> i64 {
+        let Some(closed) = self.stored.closed.as_ref().filter(|_| self.has_started_late()) else {
+            return 0;
+        };
+        let first_call = self.started().map_or(closed.time, |time| time.0);
+        closed.time - self.lateness_since(first_call)
+    }
+
+    /// When the run has had as much time as the next event of its singleton would have left it.
+    pub(super) fn superseded_at(&self) -> Option<Timestamp> {
+        let nominal = Some(self.start().nominal_cancel).filter(|time| *time > 0)?;
+        if nominal < self.start().not_before() {
+            return Some(Timestamp(nominal));
+        }
+        let due = nominal + self.lateness_since(self.started()?.0);
+        // If it would only sleep until then, it ends at once. So its successors catch up.
+        let sleeps = |step: &FunctionStep| step.kind() == StepKind::Sleep && step.due > due;
+        let is_idle = self.stored.calls.is_empty() && self.open_steps().all(sleeps);
+        Some(Timestamp(if is_idle { nominal } else { due }))
+    }
+}
