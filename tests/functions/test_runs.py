@@ -266,8 +266,10 @@ def test_a_request_that_finds_nothing_to_change_has_no_audit_entry(guarded):
 @pytest.mark.parametrize("repeats", [0, 1, 300, 1000])
 def test_new_events_have_one_audit_entry_however_many_repeats_come_first(guarded, repeats):
     key = guarded.steadfast("access", "create-key", "sender", "--role", "default:write").strip()
-    guarded.send_all([repeat := {"name": "old", "id": "1"}])
-    assert guarded.request("POST", f"/e/{key}", [repeat] * repeats + [{"name": "new"}] * 300, {}).status == 200
+    # With the same seed, the first events count as an SDK's retry, and write nothing.
+    old, seed = [{"name": "old"}] * repeats, {"x-inngest-event-id-seed": "1893456000000,AAAAAAAAAAAAAA=="}
+    assert guarded.request("POST", f"/e/{guarded.keys['INNGEST_EVENT_KEY']}", old, seed).status == 200
+    assert guarded.request("POST", f"/e/{key}", old + [{"name": "new"}] * 300, seed).status == 200
     assert guarded.steadfast("audit", "--principal", "key:sender").count("SendEvents") == 1
 
 

@@ -41,7 +41,7 @@ pub(crate) struct SendEvent {
     #[command(flatten)]
     pub data: Data,
 
-    /// Your own id for it. For a day, a repeat with this id starts nothing.
+    /// Your own id for it. For a day, a repeat with this id starts no second run.
     #[arg(long, requires = "name", value_parser = parse_text)]
     pub id: Option<String>,
 }

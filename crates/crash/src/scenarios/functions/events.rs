@@ -6,7 +6,7 @@ use proto::steadfast::api::v1::{
 };
 use serde_json::{Value, json};
 
-use super::plan::{Plan, REPLY};
+use super::plan::{DEBOUNCED, Plan, RATE_LIMITED, REPLY, SINGLETON_SKIP};
 use crate::scenarios::world::{Caller, Millis, NAMESPACE};
 
 /// No two clocks of a cluster differ by more.
@@ -39,7 +39,9 @@ fn request(events: impl Iterator<Item = Value>) -> SendEventsRequest {
 /// Sends events in one request, sometimes twice, and returns their ids.
 pub(super) async fn send(caller: &Caller, name: &str, plans: &[Plan]) -> Option<Vec<String>> {
     let about = &plans.first()?.mark;
-    let request = match caller.percent(50) {
+    // A repeat of these could end a second wait, or get the run that flow control has denied the first event.
+    let repeat_has_effect = [REPLY, SINGLETON_SKIP, DEBOUNCED, RATE_LIMITED].contains(&name);
+    let request = match caller.percent(50) && !repeat_has_effect {
         true => with_ids(name, plans),
         // As the SDKs repeat a request. The ids of the events count up from the last of these ten bytes.
         false => SendEventsRequest {

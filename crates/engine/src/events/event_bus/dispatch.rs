@@ -8,7 +8,7 @@ use proto::steadfast::api::v1::EventOutcome;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
 
-use super::flow::SAME_ID;
+use super::flow::{REPEAT, SAME_ID};
 use super::keys::Table;
 use super::transaction::{Decided, PAGE, Transaction, entry};
 use crate::events::functions::event::is_covered;
@@ -103,7 +103,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Applies a rule, unless its condition does not match, or it would start a second workflow for a sender's id.
+    /// Applies a rule, unless its condition does not match, the event is a repeat, or it would start a second workflow for a sender's id.
     fn offer_to_rule(&mut self, rule: &Rule, event: &Event, parsed: &Value) -> Decided {
         let matches = |test: &Expression| self.evaluate(|work| test.matches(parsed, work));
         let matches = rule.condition.as_ref().map_or(Ok(true), matches);
@@ -111,6 +111,7 @@ impl Transaction<'_> {
         let (kind, detail) = match matches {
             Ok(false) => return Ok(()),
             Err(why) => (OutcomeKind::Failed, why),
+            Ok(true) if !event.repeat_of.is_empty() => (OutcomeKind::Skipped, REPEAT.to_owned()),
             Ok(true) if only_starts && self.has_started_for_id(receiver, event)? => {
                 (OutcomeKind::Skipped, SAME_ID.to_owned())
             }

@@ -28,15 +28,25 @@ fn filed_by_own_id(event: &Event) -> Option<Bytes> {
 }
 
 impl Transaction<'_> {
-    /// Stores an event, unless it is a repeat. Returns the id under which it is stored.
+    /// Stores an event, unless an SDK has retried its request. Returns its id, or for a repeat that of the first event.
     pub(super) fn accept(&mut self, event: Event) -> Decided<String> {
         let same_request = self.get::<EventId>(&Table::EventIds.row(&event.id));
         // One read gets this row, too.
         let _ = self.rows.get(&Table::Paths.row(keys::name_bucket(&event.name)));
         let own_row = self.own_row(&event)?;
-        let same_content = own_row.as_ref().map(|row| self.get(row)).transpose()?.flatten();
-        if let Some(EventId { id, .. }) = same_content.or(same_request?) {
-            return Ok(id);
+        let first = own_row.as_ref().map(|row| self.get::<EventId>(row)).transpose()?.flatten();
+        if let Some(stored) = same_request? {
+            return Ok(first.unwrap_or(stored).id);
+        }
+        if let Some(first) = first {
+            if first.data_digest.is_empty() {
+                // An earlier version has not noted what the first event has started, so nothing would prevent a second run.
+                let why = "an earlier invocation had the same id";
+                self.fail_invocation(&event.function_id, event.parent.as_ref(), why);
+            } else {
+                self.store(Event { repeat_of: first.id.clone(), ..event })?;
+            }
+            return Ok(first.id);
         }
         let data_digest = event.data_digest.clone();
         let stored = EventId { data_digest, ..self.store(event)? };

@@ -19,6 +19,7 @@ use crate::values::formats::event_bus::{Held, PendingRun, Window};
 
 const IDEMPOTENCY_TIME: Duration = Duration::from_secs(24 * 3600);
 pub(super) const SAME_ID: &str = "an event with the same id has started it within 24 hours";
+pub(super) const REPEAT: &str = "it repeats an event with the same id and data";
 
 fn for_key(key: &str) -> String {
     if key.is_empty() { String::new() } else { format!(" for the key {}", cut(key, 100)) }
@@ -117,6 +118,10 @@ impl Transaction<'_> {
         event: &Event,
         parsed: &Value,
     ) -> Decided {
+        if !event.repeat_of.is_empty() {
+            self.drop_event(&function.id, event, OutcomeKind::Skipped, REPEAT);
+            return Ok(());
+        }
         let key = self.key_of(&batch.key, parsed);
         let row = Table::Held.row(keys::digest(&["batch", &function.id, &key]));
         let new = Held {

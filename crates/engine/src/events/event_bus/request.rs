@@ -135,17 +135,7 @@ impl Transaction<'_> {
                 }
             }
             Some(Kind::EndWait(step_id)) => self.end_wait(run_id, &step_id)?,
-            Some(Kind::Send(event)) => {
-                let (id, function_id, parent) =
-                    (event.id.clone(), event.function_id.clone(), event.parent.clone());
-                if self.accept(event)? != id {
-                    self.fail_invocation(
-                        &function_id,
-                        parent.as_ref(),
-                        "an earlier invocation had the same id",
-                    );
-                }
-            }
+            Some(Kind::Send(event)) => _ = self.accept(event)?,
             Some(Kind::Acquire(acquire)) => self.acquire(run_id, &run, acquire)?,
             Some(Kind::Release(claim)) => self.release(keys::claim(run_id, claim))?,
             Some(Kind::Answer(answer)) => {

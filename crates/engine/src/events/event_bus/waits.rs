@@ -93,7 +93,8 @@ impl Transaction<'_> {
         let uses_max = self.rows.uses + WAIT_USES_MAX;
         for event in &events {
             self.moment = event.time;
-            if !wait.own_events.iter().any(|prefix| event.id.starts_with(prefix))
+            let sent_as = if event.repeat_of.is_empty() { &event.id } else { &event.repeat_of };
+            if !wait.own_events.iter().any(|prefix| sent_as.starts_with(prefix))
                 && !(wait.gap_from..wait.gap_to).contains(&event.time)
                 && self.evaluate(|work| condition.accepts(|| event.parsed(), work))
             {

@@ -50,6 +50,53 @@ fn an_id_with_other_data_only_keeps_a_function_from_a_second_run() {
 }
 
 #[test]
+fn a_repeat_reaches_waits_cancellations_and_debounces_but_the_retry_of_an_sdk_does_not() {
+    let nap = json!({"id": "nap", "op": "Sleep", "name": "1h"});
+    let functions = json!([
+        on_order("plain", "name", json!("plain")),
+        on_order("debounced", "debounce", json!({"period": "10s"})),
+        on_order("batched", "batchEvents", json!({"maxSize": 9, "timeout": "10s"})),
+        {"id": "waits", "program": [{"id": "w", "op": "WaitForEvent", "name": "order"}]},
+        {"id": "naps", "program": [nap], "cancel": [{"event": "order"}]},
+    ]);
+    story(&functions, |world| {
+        for began in [0, 100] {
+            world.until(began);
+            world.send_all(&json!([{"name": "waits"}, {"name": "naps"}]));
+            let request = Request::Send(world.events(&order(1)));
+            let ids = world.ask(request.clone()).ids;
+            world.until(began + 50);
+            assert_eq!(world.ask(request).ids, ids);
+        }
+        world.until(3 * DAY);
+        world.has_run(&[
+            "plain(1) at 0",
+            "batched(1) at 10",
+            "debounced(1) at 10",
+            "debounced(1) at 110",
+        ]);
+        assert_eq!(
+            [world.statuses("waits"), world.statuses("naps")],
+            [[Completed; 2], [Canceled; 2]]
+        );
+        world.is_clean();
+    });
+}
+
+#[test]
+fn an_event_that_a_singleton_has_skipped_can_be_sent_again() {
+    let function = json!({"id": "order", "singleton": {"mode": "skip", "key": "1"}, "program": [{"id": "a", "takes": 5}]});
+    story(&function, |world| {
+        world.send("order", 0, "");
+        for time in [1, 10, 20] {
+            world.until(time);
+            world.send_all(&order(1));
+        }
+        world.has_run(&["a(0) at 0", "a(1) at 10"]);
+    });
+}
+
+#[test]
 fn a_repeat_gets_the_id_of_its_first_event_whatever_the_order_of_its_fields() {
     let mut world = World::new(&json!([]), 0);
     let mut send = |number, data: &str| {
