@@ -74,6 +74,17 @@ if (name === 'shop') {
   define('behind-debounce', {}, invoking(debounced));
 }
 
+if (name === 'bank') {
+  const charge = define('charge', { retries: 0 }, ({ event }) => {
+    if (!existsSync(event.data.fixed)) throw new Error('the bank is down');
+    return 'paid';
+  });
+  const charging = ({ event, step }) => step.invoke('charge', { function: charge, data: { fixed: event.data.fixed } });
+  const checkout = define('checkout', { retries: 0 }, async (call) => [await call.step.run('pack', () => 'packed'), await charging(call)]);
+  define('basket', { retries: 0 }, ({ event, step }) => step.invoke('checkout', { function: checkout, data: event.data }));
+  define('lenient', { retries: 0 }, (call) => charging(call).catch(() => 'later'));
+}
+
 const [removed, defineRemoved] = app('removed');
 defineRemoved('sleeper', {}, ({ step }) => step.sleep('a day', '1d'));
 const [proxied, defineProxied] = app('proxied');

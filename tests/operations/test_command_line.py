@@ -292,7 +292,8 @@ def test_failed_runs_are_found_explained_and_replayed(shell, app):
     again = shell.json("function", "rerun", run["id"], "--from-step", "load")["id"]
     assert runs(shell, "completed", 1)[0]["id"] == again
     assert "did you mean shop-pay?" in shell.error("function", "replay", "shop-pai", "--yes")
-    assert shell.json("function", "replay", "--all", "--dry-run")["count"] == 3
+    assert shell.json("function", "replay", "--all", "--dry-run")["count"] == 2
+    assert shell.json("function", "replay", "--all", "--dry-run", "--force")["count"] == 3
     assert shell.json("function", "replay", "shop-pay", "--text", "1009", "--yes")["done"] == 1
     runs(shell, "completed", 2)
     assert {"RerunFunction", "StartBulkAction"} <= set(shell.audited())

@@ -98,6 +98,7 @@ test('an operator replays the runs that have failed with one error', async () =>
   await find(page, 'Error', 'Ledger');
   await page.locator('main a[href*="act=replay"][href*="Ledger"]').first().click();
   await checkPage(address(page), 'bulk-replay');
+  const preview = page.url();
   await page.getByLabel('From the step').fill('charge');
   await click(page, 'button', 'Replay 2 runs');
   assert.match(await page.getByRole('alert').innerText(), /no step "charge"/);
@@ -105,6 +106,11 @@ test('an operator replays the runs that have failed with one error', async () =>
   await click(page, 'button', 'Replay 2 runs');
   await page.waitForURL(/batch-operations/);
   await until(async () => (await count('COMPLETED')) === 2, 'two replays');
+  await page.goto(preview);
+  await page.getByText('This leaves out 2 runs').waitFor();
+  await page.getByRole('link', { name: 'Leave out none' }).click();
+  await click(page, 'button', 'Replay 2 runs');
+  await until(async () => (await count('COMPLETED')) === 4, 'two forced replays');
   await close();
 });
 

@@ -19,6 +19,7 @@ pub(super) fn describe_bulk(
     let action = snapshot.as_ref().map_or_else(|| action.clone(), |it| it.pinned(&action));
     let filter = action.filter.clone().unwrap_or_default();
     to.detail.flag(&verb_word(action.verb()), true).text("state", &selected_states(&action));
+    to.detail.flag("forced", action.force);
     if let Some(total) = snapshot.and_then(|snapshot| snapshot.total) {
         to.detail.value("count", total);
     }

@@ -111,7 +111,7 @@ impl Selection {
         };
         let next = found.cursor.map(|cursor| Position { cursor: cursor.into(), ..at.clone() });
         let jobs = found.jobs.into_iter().filter(|job| !self.is_kept_for_scheduler(job));
-        Ok(Found { targets: jobs.map(target).collect(), next, progress, misfit: None })
+        Ok(Found { targets: jobs.map(target).collect(), next, progress, ..Found::default() })
     }
 
     /// The queue refuses to remove the next job of a scheduler, so a preview should not show it.

@@ -10,6 +10,7 @@ mod calls;
 pub(crate) mod describe_bulk_action;
 mod jobs;
 pub(crate) mod preview_bulk_action;
+mod replay;
 mod runs;
 mod selection;
 pub(crate) mod start_bulk_action;

@@ -29,6 +29,7 @@ pub(crate) async fn handle(
     let total = preview.snapshot.total;
     Ok(own::PreviewBulkActionResponse {
         count: total.unwrap_or(preview.count),
+        left_out_count: preview.left_out,
         snapshot: preview.snapshot.text(),
         progress: Some(progress),
         next_page_token: if total.is_some() {

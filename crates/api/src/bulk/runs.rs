@@ -25,7 +25,7 @@ const STEP_SEARCHED: usize = 100;
 
 impl Selection {
     /// `None` if there is no such run.
-    async fn describe_run(&self, id: &str) -> Result<Option<FunctionRun>, WireError> {
+    pub(super) async fn describe_run(&self, id: &str) -> Result<Option<FunctionRun>, WireError> {
         let (namespace, function_run_id) = (self.calls.namespace(), id.to_owned());
         match self.calls.call(own::DescribeFunctionRunRequest { namespace, function_run_id }).await
         {
@@ -34,7 +34,13 @@ impl Selection {
         }
     }
 
-    fn list_request(&self, limit: usize) -> own::ListFunctionRunsRequest {
+    /// The action's filter, up to the snapshot.
+    pub(super) fn pinned_filter(&self) -> WorkFilter {
+        let filter = self.snapshot.pinned(&self.action).filter.unwrap_or_default();
+        WorkFilter { before: self.snapshot.latest(), ..filter }
+    }
+
+    pub(super) fn list_request(&self, limit: usize) -> own::ListFunctionRunsRequest {
         own::ListFunctionRunsRequest {
             namespace: self.calls.namespace(),
             function_id: self.action.function_id.clone(),
@@ -101,10 +107,9 @@ impl Selection {
         if self.is_named() {
             return self.get_runs(at, limit.min(DESCRIBED_MAX)).await;
         }
-        let filter = self.snapshot.pinned(&self.action).filter.unwrap_or_default();
         let request = own::ListFunctionRunsRequest {
             only_stuck: self.action.only_stuck,
-            filter: Some(WorkFilter { before: self.snapshot.latest(), ..filter }),
+            filter: Some(self.pinned_filter()),
             next_page_token: at.cursor.clone(),
             ..self.list_request(limit)
         };
@@ -113,8 +118,11 @@ impl Selection {
         progress.examined = progress.examined.max(page.runs.len() as i64);
         let cursor = page.next_page_token;
         let next = (!cursor.is_empty()).then(|| Position { cursor, ..Position::default() });
-        let runs = page.runs.into_iter().filter(|run| !self.needs_request(run));
-        Ok(Found { targets: runs.map(target).collect(), next, progress, misfit: None })
+        let mut runs = page.runs;
+        runs.retain(|run| !self.needs_request(run) && self.allows_id(&run.id));
+        let left_out = self.leave_out_replayed(&mut runs).await?;
+        let targets = runs.into_iter().map(target).collect();
+        Ok(Found { targets, next, progress, left_out, misfit: None })
     }
 
     /// Only a new request runs a durable endpoint again.
@@ -125,12 +133,15 @@ impl Selection {
     async fn get_runs(&self, at: &Position, limit: usize) -> Result<Found, WireError> {
         let ids = self.named_at(at, limit);
         let mut found = Found { next: self.after_named(at, ids.len()), ..Found::default() };
+        let mut runs = Vec::new();
         for id in ids {
             match self.fitting(self.describe_run(id).await?) {
-                Ok(run) => found.targets.push(target(run)),
+                Ok(run) => runs.push(FunctionRun { steps: Vec::new(), ..run }),
                 Err(why) => found.misfit = found.misfit.or(Some(format!("the run {id:?} {why}"))),
             }
         }
+        found.left_out = self.leave_out_replayed(&mut runs).await?;
+        found.targets = runs.into_iter().map(target).collect();
         let is_old = |time: &proto::Timestamp| Timestamp::from_proto(time).0 <= self.snapshot.time;
         found.targets.retain(|target| target.time.as_ref().is_none_or(is_old));
         Ok(found)
@@ -169,7 +180,7 @@ impl Selection {
             _ => self.cancel(id, reason).await,
         };
         changed.or_else(|error| match error.code {
-            Code::NotFound => Ok(Effect::Skipped),
+            Code::NotFound | Code::AlreadyExists => Ok(Effect::Skipped),
             Code::Unavailable
             | Code::ResourceExhausted
             | Code::DeadlineExceeded
@@ -184,6 +195,7 @@ impl Selection {
             function_run_id: id.to_owned(),
             from_step: self.action.from_step.clone(),
             request_id: format!("{run_id}/{id}"),
+            only_if_latest: !self.action.force,
         };
         self.calls.call(request).await.map(|_| Effect::Done)
     }

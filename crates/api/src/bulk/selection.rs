@@ -29,6 +29,8 @@ pub(crate) struct Found {
     /// `None` at the end.
     pub(crate) next: Option<Position>,
     pub(super) progress: SearchProgress,
+    /// How many more runs a replay would take with `force`.
+    pub(super) left_out: i64,
     /// Why the action cannot apply to one of the ids that it names.
     pub(super) misfit: Option<String>,
 }
@@ -80,6 +82,11 @@ impl Selection {
         !self.action.ids.is_empty() && self.action.filter.is_none()
     }
 
+    /// Whether the action names this id, or none.
+    pub(super) fn allows_id(&self, id: &str) -> bool {
+        self.action.ids.is_empty() || self.action.ids.iter().any(|named| named == id)
+    }
+
     /// At most `limit` of the ids that are left at a position.
     pub(super) fn named_at(&self, at: &Position, limit: usize) -> &[String] {
         let rest = self.action.ids.get(at.named as usize..).unwrap_or_default();
@@ -107,10 +114,7 @@ impl Selection {
             true => self.find_jobs(at, limit, oldest_first).await?,
             false => self.find_runs(at, limit).await?,
         };
-        let ids = &self.action.ids;
-        found.targets.retain(|target| {
-            (ids.is_empty() || ids.contains(&target.id)) && self.snapshot.admits(target)
-        });
+        found.targets.retain(|target| self.allows_id(&target.id) && self.snapshot.admits(target));
         Ok(found)
     }
 
@@ -136,6 +140,7 @@ impl Selection {
             }
             found.targets.into_iter().for_each(|target| preview.add(target, is_newest_first));
             preview.examined = preview.examined.saturating_add(found.progress.examined);
+            preview.left_out = preview.left_out.saturating_add(found.left_out);
             match found.next {
                 Some(next) => preview.position = next,
                 None => preview.snapshot.total = preview.snapshot.total.or(Some(preview.count)),

@@ -1,16 +1,15 @@
-//! DescribeFunctionRun, CancelFunctionRun, RerunFunction and SignalFunctionRun.
+//! DescribeFunctionRun, CancelFunctionRun and SignalFunctionRun.
 
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::events::event_bus::{Request, Rerun};
+use engine::events::event_bus::Request;
 use engine::events::function_run::answer::RESULT_MAX;
 use engine::events::function_run::endpoint::SCHEMES;
 use engine::events::function_run::{Input, State};
 use engine::events::functions::id_bits;
 use engine::events::functions::json::well_formed;
 use engine::execution::Kind;
-use node::peers::BULK_LEVEL;
 use proto::steadfast::api::v1 as own;
 use store::{Column, Filter};
 use uuid::Uuid;
@@ -77,32 +76,6 @@ pub(crate) async fn cancel(
     let reason = if reason.is_empty() { format!("by {}", metadata.principal.name) } else { reason };
     frontend.node.shards.step(&namespace, &*id, run_id(&id)?, Input::Cancel(reason)).await?;
     Ok(own::CancelFunctionRunResponse {})
-}
-
-pub(crate) async fn rerun(
-    Call { frontend, request, namespace, .. }: Call<own::RerunFunctionRequest>,
-) -> Result<own::RerunFunctionResponse, WireError> {
-    if !request.from_step.is_empty() {
-        frontend.node.check_level(BULK_LEVEL, "runs that begin at a step")?;
-    }
-    // The run and the bus may be on different nodes, and a call can only go on to one.
-    let run = described(&frontend, &namespace, &request.function_run_id).await?;
-    if run.is_endpoint {
-        return Err(WireError::failed_precondition(
-            "Only a new request runs a durable endpoint again.",
-        ));
-    }
-    if frontend.node.functions.apps.catalogs.of(namespace.id).function(&run.function_id).is_none() {
-        return Err(WireError::failed_precondition("The app no longer has this function."));
-    }
-    let rerun = Box::new(Rerun::new(run, &request.from_step, request.request_id)?);
-    let id = ask_bus(&frontend, &namespace, Request::Rerun(rerun)).await?.ids.pop();
-    let id = id.ok_or_else(|| {
-        WireError::failed_precondition(
-            "The function is a singleton, and another run has not ended.",
-        )
-    })?;
-    Ok(own::RerunFunctionResponse { function_run_id: id })
 }
 
 pub(crate) async fn signal(

@@ -156,7 +156,7 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(run_list::list,                                   Namespace,  nothing,             Read),
         rpc(function_runs::describe,                          Namespace,  function_run_id,     ReadOrWork),
         rpc(function_runs::cancel,                            Namespace,  function_run_id,     Write),
-        rpc(function_runs::rerun,                             Namespace,  function_run_id,     Write).starts(),
+        rpc(rerun::handle,                                    Namespace,  function_run_id,     Write).starts(),
         rpc(function_runs::signal,                            Namespace,  nothing,             Write),
         rpc(cancellations::create,                            Namespace,  nothing,             Write),
         rpc(cancellations::list,                              Namespace,  nothing,             Read),

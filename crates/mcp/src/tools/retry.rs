@@ -100,6 +100,7 @@ async fn rerun(call: &Call, target: Target) -> Answer {
         namespace: call.namespace(),
         function_run_id: target.id,
         from_step: call.text("from_step"),
+        only_if_latest: false,
         request_id: request_id(),
     };
     let new = Target::new(WorkKind::FunctionRun, &call.ask(request).await?.function_run_id);

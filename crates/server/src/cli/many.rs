@@ -181,8 +181,14 @@ pub(super) async fn act(
     scope: &str,
 ) -> Result<ExitCode, String> {
     let verb = action.verb();
-    let PreviewBulkActionResponse { count, sample, snapshot, .. } =
+    let PreviewBulkActionResponse { count, sample, snapshot, left_out_count, .. } =
         preview(session, &action).await?;
+    if left_out_count > 0 {
+        let runs = counted(left_out_count, "run");
+        remark(&format!(
+            "This leaves out {runs} whose work another run repeats. --force leaves out none.\n"
+        ));
+    }
     let mut report = Report { verb, count, sample, ..Report::default() };
     let needs_consent = !many.yes && !many.dry_run && action.ids.is_empty();
     let shown = shown(session, &report, scope);

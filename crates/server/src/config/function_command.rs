@@ -53,7 +53,7 @@ Examples:
         #[arg(long)]
         stuck: bool,
     },
-    /// Run many ended runs again, each with its events, also those that were replayed before.
+    /// Run many ended runs again, each with its events. Work that was replayed before is left out.
     #[command(after_help = "\
 Examples:
   steadfast function replay shop-mail --error 401 --after yesterday --yes")]
@@ -66,6 +66,9 @@ Examples:
         /// Keep the results of the steps before this one.
         #[arg(long, value_name = "STEP", value_parser = parse_text)]
         from_step: Option<String>,
+        /// Also the runs that have run again, and those that their parent invokes again.
+        #[arg(long)]
+        force: bool,
     },
     /// Run one run again, with its events.
     Rerun {

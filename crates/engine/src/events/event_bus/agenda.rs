@@ -103,6 +103,8 @@ impl Transaction<'_> {
             self.move_singleton_line(&row)
         } else if is_in(Table::Pauses) {
             self.work_off_backlog(&row)
+        } else if is_in(Table::Lineages) {
+            self.lineage_is_due(row)
         } else if is_in(Table::Crons) {
             self.fire_cron(&row)
         } else if is_in(Table::Cancellations) {

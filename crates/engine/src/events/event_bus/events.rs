@@ -129,7 +129,7 @@ impl Transaction<'_> {
     }
 
     /// When an event may be removed. A removal cannot be undone, so it waits while the clock is in doubt.
-    fn expires(&self, time: i64) -> i64 {
+    pub(super) fn expires(&self, time: i64) -> i64 {
         self.around.clock.certain_at(Timestamp(time), self.around.retention, Duration::ZERO).0
     }
 

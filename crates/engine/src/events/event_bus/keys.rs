@@ -109,6 +109,8 @@ pub(super) enum Table {
     SingletonLines = 30,
     /// By a time, and a run id or the key of a `PendingRun`: nothing. The events from this time on outlast their retention.
     Pins = 31,
+    /// By the digest of a function's id and an event's id: a `Lineage`.
+    Lineages = 32,
 }
 
 impl Table {
@@ -147,6 +149,10 @@ pub(super) fn backlog(function_id: &str) -> Key {
 
 pub(super) fn pin(time: i64, owner: &[u8]) -> Bytes {
     Table::Pins.key().signed(time).bytes(owner).done()
+}
+
+pub(super) fn lineage(function_id: &str, event_id: &str) -> Bytes {
+    Table::Lineages.row(digest(&[function_id, event_id]))
 }
 
 pub(super) fn claim(run_id: &str, number: u64) -> Bytes {

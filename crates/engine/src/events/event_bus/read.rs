@@ -15,8 +15,8 @@ use crate::events::functions::event::INTERNAL;
 use crate::events::functions::{Catalog, Event};
 use crate::owned_rows::key::just;
 use crate::owned_rows::{FoundRows, RowQuery};
-pub use crate::values::formats::event_bus::Pause;
 use crate::values::formats::event_bus::{Cancellation, Claim, EventId, Gate, Head};
+pub use crate::values::formats::event_bus::{Lineage, Pause};
 use crate::values::formats::permits::Holder;
 use crate::values::time::Timestamp;
 
@@ -113,6 +113,16 @@ pub fn outcome(
     found: &mut Found<'_>,
 ) -> Read<Option<api::EventOutcome>> {
     found.get(&keys::outcomes(event.time).bytes(&keys::digest(&["function", function_id])).done())
+}
+
+/// For each run, its lineage if that has a rerun.
+///
+/// # Errors
+/// The next query.
+pub fn lineages(runs: &[api::FunctionRun], found: &mut Found<'_>) -> Read<Vec<Option<Lineage>>> {
+    let rows = runs.iter().map(|run| just(&keys::lineage(&run.function_id, &run.event_id)));
+    let rows = found.query(RowQuery::of(rows.collect(), 1))?;
+    Ok(rows.iter().map(|rows| decoded(rows).next()).collect())
 }
 
 /// The functions that are paused.

@@ -4,7 +4,7 @@ use proto::steadfast::api::v1::Cancellation;
 
 use super::keys;
 use super::keys::Table;
-use super::rerun::Rerun;
+use super::rerun::{Outcome, Rerun};
 use super::transaction::{Decided, Transaction};
 use crate::events::functions::Event;
 use crate::machine::{Message, MessageAnswer};
@@ -43,6 +43,8 @@ pub struct Response {
     /// Of the events; or of the run that was signalled or started, if any.
     pub ids: Vec<String>,
     pub cancellation: Option<Cancellation>,
+    /// The run because of which a rerun was not started.
+    pub later_run: Option<String>,
 }
 
 /// What a part has come to.
@@ -81,7 +83,11 @@ impl Transaction<'_> {
                     self.add_crons(function)?;
                 }
             }
-            Request::Rerun(asked) => response.ids.extend(self.rerun(asked)?),
+            Request::Rerun(asked) => match self.rerun(asked)? {
+                Outcome::Started(id) => response.ids.push(id),
+                Outcome::NotLatest(id) => response.later_run = Some(id),
+                Outcome::Refused => {}
+            },
             Request::Pause { function_id, reason } => self.pause(function_id, reason)?,
             Request::Resume { function_id } => self.resume(function_id)?,
             Request::Cancel(asked) => {

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use proto::steadfast::api::v1::{FunctionRun, FunctionStep};
 use serde_json::value::RawValue;
@@ -12,13 +13,16 @@ use super::keys::Table;
 use super::transaction::{Decided, Transaction, later};
 use crate::events::functions::Event;
 use crate::events::functions::event::Written;
-use crate::values::formats::event_bus::EventId;
+use crate::events::functions::json::wrapped;
+use crate::values::formats::event_bus::{EventId, Lineage};
 use crate::values::formats::functions::{KeptStep, Start};
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
 /// How long the bus recognises the id of a request.
 const REQUEST_ID_TIME: Duration = Duration::from_secs(24 * 3600);
+/// A lineage outlasts the retention of its earlier runs by so long. They may have been open at the rerun, or be removed late.
+const LINEAGE_MARGIN: Duration = Duration::from_secs(30 * 24 * 3600);
 /// The limit for the results that a new run keeps, in bytes. One message takes them there.
 const KEPT_MAX: usize = 8 << 20;
 
@@ -29,6 +33,17 @@ pub struct Rerun {
     events: Vec<Event>,
     kept: Vec<KeptStep>,
     request_id: String,
+    /// With it, nothing starts if a later run has got the same events.
+    pub only_if_latest: bool,
+}
+
+pub(super) enum Outcome {
+    /// With the id of the new run.
+    Started(String),
+    /// With the id of the latest run of the lineage.
+    NotLatest(String),
+    /// A singleton prevents it, or the function is gone.
+    Refused,
 }
 
 impl Rerun {
@@ -38,11 +53,7 @@ impl Rerun {
     /// The run has no such step, or the results before it are too large.
     pub fn new(run: FunctionRun, from_step: &str, request_id: String) -> Result<Self, Rejection> {
         let kept = if from_step.is_empty() { Vec::new() } else { kept_before(&run, from_step)? };
-        if kept.iter().map(|step| step.result.len()).sum::<usize>() > KEPT_MAX {
-            return Err(Rejection::FailedPrecondition(format!(
-                "The results before this step have more than {KEPT_MAX} bytes. Choose an earlier step."
-            )));
-        }
+        check_size(&kept)?;
         let events: Vec<&RawValue> = serde_json::from_str(&run.events_json).unwrap_or_default();
         let events = run.event_ids.into_iter().zip(events).map(|(id, json)| {
             let Written { name, id: shown_id, .. } =
@@ -56,7 +67,24 @@ impl Rerun {
             function_id: run.function_id,
             kept,
             request_id,
+            only_if_latest: false,
         })
+    }
+
+    /// Gives a step that has invoked a function the result of this run, unless the step keeps its own.
+    ///
+    /// # Errors
+    /// The results are too large.
+    pub fn keep_invocation(
+        &mut self,
+        step: &FunctionStep,
+        run: FunctionRun,
+    ) -> Result<(), Rejection> {
+        if self.kept.iter().all(|kept| kept.id != step.id) {
+            let result = wrapped("data", run.output_json.as_bytes()).into();
+            self.kept.push(KeptStep { result, has_failed: false, source_id: run.id, ..keep(step) });
+        }
+        check_size(&self.kept)
     }
 }
 
@@ -77,7 +105,11 @@ fn kept_before(run: &FunctionRun, from: &str) -> Result<Vec<KeptStep>, Rejection
     };
     let mut kept = Vec::from_iter(earlier.iter().filter(has_ended));
     kept.sort_by_key(|step| time(&step.end_time));
-    let keep = |step: &FunctionStep| KeptStep {
+    Ok(kept.into_iter().map(keep).collect())
+}
+
+fn keep(step: &FunctionStep) -> KeptStep {
+    KeptStep {
         id: step.id.clone(),
         name: step.name.clone(),
         kind: step.kind,
@@ -85,8 +117,16 @@ fn kept_before(run: &FunctionRun, from: &str) -> Result<Vec<KeptStep>, Rejection
         result: step.result_json.clone().into(),
         has_failed: step.has_failed,
         source_id: step.source_id.clone(),
-    };
-    Ok(kept.into_iter().map(keep).collect())
+    }
+}
+
+fn check_size(kept: &[KeptStep]) -> Result<(), Rejection> {
+    if kept.iter().map(|step| step.result.len()).sum::<usize>() > KEPT_MAX {
+        return Err(Rejection::FailedPrecondition(format!(
+            "The results before this step have more than {KEPT_MAX} bytes. Choose an earlier step."
+        )));
+    }
+    Ok(())
 }
 
 fn no_such_step(run: &FunctionRun, from: &str) -> Rejection {
@@ -107,16 +147,47 @@ fn no_such_step(run: &FunctionRun, from: &str) -> Rejection {
 }
 
 impl Transaction<'_> {
-    /// Starts a run, whatever would drop or hold back its events, except a singleton. Returns its id.
-    pub(super) fn rerun(&mut self, asked: &Rerun) -> Decided<Option<String>> {
-        let Rerun { of, function_id, events, kept, request_id } = asked;
+    /// Starts a run, unless the request is a repeat, or is only for the latest run of a lineage.
+    pub(super) fn rerun(&mut self, asked: &Rerun) -> Decided<Outcome> {
+        let Rerun { of, function_id, events, request_id, .. } = asked;
+        let row = keys::lineage(function_id, events.first().map_or("", |event| &event.id));
+        let lineage = self.get::<Lineage>(&row);
         let request =
             (!request_id.is_empty()).then(|| Table::Reruns.row(keys::digest(&[of, request_id])));
         if let Some(row) = &request
             && let Some(run_id) = self.get::<String>(row)?
         {
-            return Ok(Some(run_id));
+            return Ok(Outcome::Started(run_id));
         }
+        let new = || Lineage { first: of.clone(), latest: of.clone(), ..Lineage::default() };
+        let Lineage { first, latest, .. } = lineage?.unwrap_or_else(new);
+        if asked.only_if_latest && latest != *of {
+            return Ok(Outcome::NotLatest(latest));
+        }
+        let Some(run_id) = self.start_rerun(asked)? else { return Ok(Outcome::Refused) };
+        let time = self.time();
+        self.set_timer(later(self.expires(time), LINEAGE_MARGIN), &row);
+        self.put(row, &Lineage { first, latest: run_id.clone(), previous: latest, time });
+        if let Some(row) = request {
+            self.set_timer(later(time, REQUEST_ID_TIME), &row);
+            self.put(row, &run_id);
+        }
+        Ok(Outcome::Started(run_id))
+    }
+
+    /// The timer of a lineage has fired. There may have been another rerun since, or the retention may have grown.
+    pub(super) fn lineage_is_due(&mut self, row: Bytes) -> Decided {
+        let Some(Lineage { time, .. }) = self.get(&row)? else { return Ok(()) };
+        match later(self.expires(time), LINEAGE_MARGIN) {
+            due if due > self.time() => self.set_timer(due, &row),
+            _ => self.remove(row),
+        }
+        Ok(())
+    }
+
+    /// Starts a run, whatever would drop or hold back its events, except a singleton. Returns its id.
+    fn start_rerun(&mut self, asked: &Rerun) -> Decided<Option<String>> {
+        let Rerun { of, function_id, events, kept, .. } = asked;
         let around = self.around;
         let Some((function, first)) = around.catalog.function(function_id).zip(events.first())
         else {
@@ -139,10 +210,6 @@ impl Transaction<'_> {
                 &run_id,
                 OutcomeKind::Started,
             );
-        }
-        if let Some(row) = request {
-            self.set_timer(later(self.time(), REQUEST_ID_TIME), &row);
-            self.put(row, &run_id);
         }
         Ok(Some(run_id))
     }

@@ -180,9 +180,10 @@ impl State {
                 transaction.serve(&task.request, task.done, task.since)
             }) {
                 Ok(Progress::LookedUpTo(since)) => task.since = since,
-                Ok(Progress::Done(Response { ids, cancellation })) => {
+                Ok(Progress::Done(Response { ids, cancellation, later_run })) => {
                     task.response.ids.extend(ids);
                     task.response.cancellation = cancellation;
+                    task.response.later_run = later_run;
                     // For each part, because the shard takes the audit entry only in a round that writes.
                     round.advanced.writers.push(task.ticket);
                     (task.done, task.since) = (task.done + 1, 0);

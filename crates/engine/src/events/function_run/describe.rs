@@ -52,6 +52,9 @@ impl State {
             .attempts
             .iter()
             .filter(|attempt| !self.stored.steps.contains_key(&attempt.step_id));
+        // A batch also does the work of others.
+        let parent =
+            if let [event] = &self.start().events[..] { event.parent.as_ref() } else { None };
         api::FunctionRun {
             id: self.id.to_string(),
             function_id: self.start().function_id.clone(),
@@ -81,6 +84,7 @@ impl State {
             is_stuck: listed.is_stuck,
             attempts: without_step.map(describe_attempt).collect(),
             rerun_of: self.start().rerun_of.clone(),
+            parent_run_id: parent.map(|step| step.run_id.clone()).unwrap_or_default(),
             awaited_step_id: self.awaited_step().map(|step| step.id.clone()).unwrap_or_default(),
         }
     }

@@ -26,7 +26,7 @@ pub(crate) const NAME_MAX: usize = 512;
 
 /// Only the server sends events whose names begin with this.
 pub const INTERNAL: &str = "inngest/";
-pub(crate) const INVOKED: &str = "inngest/function.invoked";
+pub const INVOKED: &str = "inngest/function.invoked";
 pub(crate) const FINISHED: &str = "inngest/function.finished";
 pub(crate) const FAILED: &str = "inngest/function.failed";
 pub(crate) const CANCELLED: &str = "inngest/function.cancelled";

@@ -44,6 +44,9 @@ pub fn normalized(given: Option<BulkAction>, limits: &Limits) -> Result<BulkActi
         Verb::Unspecified => {
             Err("the action needs a verb: retry, promote, remove, cancel or replay".to_owned())
         }
+        verb if action.force && verb != Verb::Replay => {
+            Err("only a replay can be forced".to_owned())
+        }
         Verb::Retry | Verb::Promote | Verb::Remove => for_jobs(&mut action),
         Verb::Cancel | Verb::Replay => for_runs(&mut action),
     });

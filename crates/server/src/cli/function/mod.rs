@@ -38,8 +38,8 @@ pub(super) async fn function(
         FunctionCommand::Pause { function, reason } => pause(session, function, reason).await?,
         FunctionCommand::Resume { function } => resume(session, function).await?,
         FunctionCommand::Cancel { runs, stuck } => return cancel(session, runs, *stuck).await,
-        FunctionCommand::Replay { runs, status, from_step } => {
-            return replay(session, runs, *status, from_step).await;
+        FunctionCommand::Replay { runs, status, from_step, force } => {
+            return replay(session, runs, *status, from_step, *force).await;
         }
         FunctionCommand::Rerun { run, from_step } => rerun(session, run, from_step).await?,
     }
@@ -72,6 +72,7 @@ async fn rerun(session: &Session<'_>, run: &str, from_step: &Option<String>) -> 
         function_run_id: run.to_owned(),
         from_step: from_step.clone().unwrap_or_default(),
         request_id: uuid::Uuid::new_v4().to_string(),
+        only_if_latest: false,
     };
     let id = session.call(request).await?.function_run_id;
     session.confirm(&object! { "id": id, "rerunOf": run }, &format!("Started the run {id}."))
@@ -104,6 +105,7 @@ async fn replay(
     chosen: &ChosenRuns,
     status: Option<Ended>,
     from_step: &Option<String>,
+    force: bool,
 ) -> Result<ExitCode, String> {
     let status = match status {
         None => FunctionRunStatus::Unspecified,
@@ -114,6 +116,7 @@ async fn replay(
     let action = BulkAction {
         verb: Verb::Replay.into(),
         run_status: status.into(),
+        force,
         from_step: from_step.clone().unwrap_or_default(),
         ..Default::default()
     };

@@ -108,8 +108,8 @@ impl Asked {
     }
 
     /// The parameters besides the filter.
-    pub(super) fn kept(&self) -> [&'static str; 3] {
-        ["act", "function", self.tab()]
+    pub(super) fn kept(&self) -> [&'static str; 4] {
+        ["act", "function", "force", self.tab()]
     }
 
     /// The parameters that ask for the same action at any later time.
@@ -135,6 +135,7 @@ impl Asked {
         let only_stuck = states == "stuck";
         let status = name("FUNCTION_RUN_STATUS_", if only_stuck { "running" } else { &states });
         let run_status = FunctionRunStatus::from_str_name(&status).ok_or_else(unknown)?.into();
-        Ok(BulkAction { function_id: source, run_status, only_stuck, ..action })
+        let force = self.values.get("force") == "1";
+        Ok(BulkAction { function_id: source, run_status, only_stuck, force, ..action })
     }
 }

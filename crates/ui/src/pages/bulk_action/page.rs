@@ -121,6 +121,12 @@ async fn show(view: &View, asked: &Asked, typed: &Typed) -> Result<Response, Fai
                 (effect(&action))
             }
             (typed.problem())
+            @if let Some(count) = preview.as_ref().map(|it| it.left_out_count).filter(|count| *count > 0) {
+                p id="left-out" {
+                    "This leaves out " (counted(count, "run")) " whose work another run repeats. "
+                    a href=(asked.pinned(&action).with("force", "1").after(&path)) { "Leave out none" }
+                }
+            }
             @match (&preview, &more) {
                 (None, _) => (none("The filter cannot be read", "Correct it below.")),
                 (Some(preview), None) if preview.count == 0 => {

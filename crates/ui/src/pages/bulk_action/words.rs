@@ -49,6 +49,9 @@ pub(super) fn effect(action: &BulkAction) -> &'static str {
         Verb::Cancel => {
             "Each of them ends at once and begins no further step. A step that runs now is not interrupted."
         }
+        Verb::Replay if !action.force => {
+            "For each of them, a new run gets the same events. The old run stays as it is."
+        }
         Verb::Replay => {
             "For each of them, a new run gets the same events, also if it was replayed before. The old run stays as it is."
         }

@@ -84,6 +84,7 @@ pub(super) async fn rerun(view: View, mut typed: Typed) -> Response {
         namespace: view.namespace.clone(),
         function_run_id: view.part(3),
         from_step,
+        only_if_latest: false,
         request_id,
     };
     match typed.send(&view, request, Typed::refused).await {

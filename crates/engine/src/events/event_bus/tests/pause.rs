@@ -216,7 +216,7 @@ fn the_line_of_a_singleton_waits_for_a_second_pause_and_for_a_rerun() {
         let rerun = Rerun::new(world.runs("f").remove(0), "", String::new()).unwrap();
         world.ask(Request::Rerun(Box::new(rerun)));
         resume(world);
-        world.until(5 * DAY);
+        world.until(40 * DAY);
         world.has_run(&["a(0) at 100", "a(0) at 200", "a(1) at 205"]);
         world.is_clean();
     });

@@ -23,7 +23,7 @@ fn a_rerun_keeps_the_steps_that_had_ended_before_and_a_repeat_starts_none() {
         world.until(20);
         world.crash_until(20);
         assert_eq!(rerun(world, &run, "c", "once"), new);
-        world.until(5 * DAY);
+        world.until(40 * DAY);
         world.has_run(&["b(1) at 10", "c(1) at 10", "d(1) at 12"]);
         let new = world.state(&new).describe();
         assert_eq!((&new.output_json, &new.rerun_of), (&run.output_json, &run.id));
@@ -34,6 +34,32 @@ fn a_rerun_keeps_the_steps_that_had_ended_before_and_a_repeat_starts_none() {
         assert!(
             Rerun::new(run, "e", String::new()).unwrap_err().to_string().contains(r#"no step "e""#)
         );
+        world.is_clean();
+    });
+}
+
+#[test]
+fn a_replay_takes_only_the_latest_run_of_a_lineage_for_as_long_as_the_others_exist() {
+    story(&json!({"id": "f"}), |world| {
+        let replay = |world: &mut World, id: &str, request_id: &str| {
+            let mut rerun =
+                Rerun::new(world.state(id).describe(), "", request_id.to_owned()).unwrap();
+            rerun.only_if_latest = true;
+            let mut response = world.ask(Request::Rerun(Box::new(rerun)));
+            response.ids.pop().ok_or_else(|| response.later_run.unwrap())
+        };
+        world.send("f", 1, "");
+        let first = world.runs("f").remove(0);
+        let second = replay(world, &first.id, "one").unwrap();
+        assert_eq!(replay(world, &first.id, "one"), Ok(second.clone()));
+        assert_eq!(replay(world, &first.id, "other"), Err(second.clone()));
+        let forced = rerun(world, &first, "", "");
+        world.set_retention(90 * DAY);
+        world.crash_until(89 * DAY);
+        assert_eq!(replay(world, &second, ""), Err(forced.clone()));
+        replay(world, &forced, "").unwrap();
+        world.until(300 * DAY);
+        assert_eq!(world.runs("f").len(), 4);
         world.is_clean();
     });
 }

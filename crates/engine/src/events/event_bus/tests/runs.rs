@@ -222,7 +222,7 @@ fn a_cancellation_ends_the_runs_that_match_and_a_rerun_begins_anew() {
         world.ask(Request::Rerun(Box::new(
             Rerun::new(world.runs("f").remove(0), "", String::new()).unwrap(),
         )));
-        world.until(3 * DAY);
+        world.until(40 * DAY);
         assert_eq!(world.statuses("f").iter().filter(|status| **status == Completed).count(), 2);
         world.is_clean();
     });

@@ -1,0 +1,97 @@
+"""A replay runs each piece of failed work once (docs/guides/act-on-many.md#replay)."""
+
+import json
+import uuid
+
+import pytest
+from test_bulk_actions import ended, preview, runs, start
+from troubled_shop import open_troubled
+
+ALL = {"verb": "VERB_REPLAY"}
+CHARGES = {**ALL, "functionId": "bank-charge"}
+
+
+@pytest.fixture
+def fixed(shop, tmp_path):
+    """The charges fail until this file exists."""
+    open_troubled(shop, "bank")
+    return tmp_path / "fixed"
+
+
+def replay(shop, action):
+    """Returns how many runs it has taken, and how many it has left out."""
+    shown, job_id = preview(shop, action), uuid.uuid4().hex
+    count = int(shown.get("count", 0))
+    start(shop, action, shown["snapshot"], job_id)
+    assert ended(shop, job_id) == (count, 0, 0)
+    return count, int(shown.get("leftOutCount", 0))
+
+
+def test_only_the_latest_failure_is_replayed_unless_that_is_forced(shop, fixed):
+    shop.send("bank-charge", fixed=str(fixed))
+    [first] = runs(shop, "bank-charge", "FAILED", 1)
+    assert replay(shop, CHARGES) == (1, 0)
+    runs(shop, "bank-charge", "FAILED", 2)
+    fixed.touch()
+    assert replay(shop, CHARGES) == (1, 1)
+    assert replay(shop, CHARGES) == (0, 2)
+    assert replay(shop, {**ALL, "ids": [first["id"]]}) == (0, 1)
+    runs(shop, "bank-charge", "COMPLETED", 1)
+    assert replay(shop, {**CHARGES, "force": True}) == (2, 0)
+    runs(shop, "bank-charge", "COMPLETED", 3)
+
+
+def test_two_people_who_have_seen_the_same_preview_start_one_run(shop, fixed):
+    shop.send("bank-charge", fixed=str(fixed))
+    runs(shop, "bank-charge", "FAILED", 1)
+    snapshot = preview(shop, CHARGES)["snapshot"]
+    for job_id in "ab":
+        start(shop, CHARGES, snapshot, job_id)
+    assert sorted(ended(shop, job_id) for job_id in "ab") == [(0, 0, 1), (1, 0, 0)]
+
+
+def test_an_invoked_run_is_left_to_the_replay_of_its_parent(shop, fixed):
+    shop.send("bank-checkout", fixed=str(fixed))
+    runs(shop, "", "FAILED", 2)
+    assert replay(shop, CHARGES) == (1, 0)
+    runs(shop, "", "FAILED", 3)
+    fixed.touch()
+    assert replay(shop, ALL) == (1, 2)
+    runs(shop, "bank-checkout", "COMPLETED", 1)
+    assert replay(shop, CHARGES) == (0, 2)
+    runs(shop, "bank-charge", "COMPLETED", 1)
+
+
+def test_an_invoked_run_is_replayed_if_its_parent_has_caught_the_error(shop, fixed):
+    assert shop.result(shop.send("bank-lenient", fixed=str(fixed))) == "later"
+    runs(shop, "", "FAILED", 1)
+    fixed.touch()
+    assert replay(shop, ALL) == (1, 0)
+    runs(shop, "bank-charge", "COMPLETED", 1)
+
+
+def test_the_replay_of_a_parent_takes_the_result_of_an_invoked_run_that_was_replayed(shop, fixed):
+    shop.send("bank-checkout", fixed=str(fixed))
+    runs(shop, "", "FAILED", 2)
+    fixed.touch()
+    assert replay(shop, CHARGES) == (1, 0)
+    runs(shop, "bank-charge", "COMPLETED", 1)
+    assert replay(shop, ALL) == (1, 1)
+    [checkout] = runs(shop, "bank-checkout", "COMPLETED", 1)
+    assert json.loads(shop.api(f"function-runs/{checkout['id']}")["run"]["outputJson"]) == ["packed", "paid"]
+    runs(shop, "bank-charge", "COMPLETED", 1)
+
+
+def test_a_replay_is_refused_if_it_would_repeat_a_replayed_run_further_down(shop, fixed):
+    shop.send("bank-basket", fixed=str(fixed))
+    runs(shop, "", "FAILED", 3)
+    fixed.touch()
+    replay(shop, CHARGES)
+    runs(shop, "", "COMPLETED", 1)
+    start(shop, ALL)
+    assert ended(shop) == (0, 1, 0)
+    replay(shop, {**ALL, "functionId": "bank-checkout"})
+    runs(shop, "bank-checkout", "COMPLETED", 1)
+    replay(shop, ALL)
+    runs(shop, "bank-basket", "COMPLETED", 1)
+    runs(shop, "bank-charge", "COMPLETED", 1)
