@@ -49,3 +49,9 @@ def test_unknown_fields_are_kept_and_pointed_out(shop):
     event = shop.api(f"events/{answer['ids'][0]}")["event"]
     assert event["unknownFields"] == ["Data", "payload"] and "R-48339" in event["json"]
     assert shop.result(event["id"]) == "done"
+
+
+def test_the_answer_names_an_unknown_field_that_is_too_large_to_keep(shop):
+    answer = shop.request("POST", "/e/key", {"name": "paid", "scan": "x" * 3_500_000}).json
+    assert answer["warning"] == "These unknown fields are dropped, because they are too large: scan"
+    assert "scan" not in shop.api(f"events/{answer['ids'][0]}")["event"]["json"]

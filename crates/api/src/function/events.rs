@@ -44,7 +44,10 @@ pub(crate) async fn send(
     }
     let unknown = BTreeSet::from_iter(events.iter().flat_map(|event| &event.unknown_fields));
     let unknown_fields = unknown.into_iter().take(UNKNOWN_NAMED).cloned().collect();
+    let dropped = BTreeSet::from_iter(events.iter().flat_map(|event| &event.dropped_fields));
+    let dropped_fields = dropped.into_iter().take(UNKNOWN_NAMED).cloned().collect();
     Ok(own::SendEventsResponse {
+        dropped_fields,
         unknown_fields,
         ids: ask_bus(&frontend, &namespace, Request::Send(events)).await?.ids,
     })

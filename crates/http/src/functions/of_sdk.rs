@@ -35,12 +35,17 @@ pub(super) async fn send(client: Client, headers: HeaderMap, body: Body) -> Answ
         depth: depth.unwrap_or_default(),
         function_id: String::new(),
     });
-    let own::SendEventsResponse { ids, unknown_fields } = sent.await?;
+    let own::SendEventsResponse { ids, unknown_fields, dropped_fields } = sent.await?;
     let mut answer = json!({ "ids": ids, "status": 200 });
     if ids.is_empty() {
         answer["warning"] = "The body has no event, so nothing was sent.".into();
     }
-    if !unknown_fields.is_empty() {
+    if !dropped_fields.is_empty() {
+        let fields = dropped_fields.join(", ");
+        answer["warning"] =
+            format!("These unknown fields are dropped, because they are too large: {fields}")
+                .into();
+    } else if !unknown_fields.is_empty() {
         let fields = unknown_fields.join(", ");
         answer["warning"] = format!(
             "These fields are kept, but functions expect their input in the field `data`: {fields}"

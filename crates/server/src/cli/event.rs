@@ -3,7 +3,7 @@
 use proto::steadfast::api::v1::event_outcome::Kind;
 use proto::steadfast::api::v1::{
     DescribeEventRequest, Event, EventOutcome, FunctionRunStatus, ListEventsRequest,
-    SearchProgress, SendEventsRequest,
+    SearchProgress, SendEventsRequest, SendEventsResponse,
 };
 use serde::Deserialize;
 
@@ -11,7 +11,7 @@ use super::data::Given;
 use super::function::status_word;
 use super::json::{self, Json, given, object};
 use super::listing::{Item, Listing};
-use super::session::Session;
+use super::session::{Session, remark};
 use super::table::Column::{self, Cut, Whole};
 use super::table::fields;
 use super::words::{counted, of_wire, rfc_3339, to_wire, word};
@@ -41,7 +41,12 @@ async fn send(session: &Session<'_>, asked: &SendEvent) -> Result<(), String> {
     };
     let request =
         SendEventsRequest { namespace: session.namespace.clone(), json, ..Default::default() };
-    let ids = session.call(request).await?.ids;
+    let SendEventsResponse { ids, dropped_fields, .. } = session.call(request).await?;
+    if !dropped_fields.is_empty() {
+        remark(&format!(
+            "These unknown fields are dropped, because they are too large: {dropped_fields:?}\n"
+        ));
+    }
     let sentence = match (ids.as_slice(), data) {
         ([id], Some(_)) => format!("Sent the event {id}."),
         ([id], None) => format!("Sent the event {id}, without data."),

@@ -157,13 +157,13 @@ impl Written<'_> {
             let json = json_of(&self.name, shown_id, ts, data.as_bytes(), rest);
             nested(&json).map(|nested| (json, nested))
         };
+        let named = self.unknown.iter().take(UNKNOWN_NAMED.0);
+        let named = Vec::from_iter(named.map(|(field, _)| prose::cut(field, UNKNOWN_NAMED.1)));
         // An unknown field is no reason to refuse an event.
-        let ((json, nested), unknown) = match with(&rest) {
-            Err(_) if !self.unknown.is_empty() => (with(&rest[..known_len])?, &self.unknown[..0]),
-            whole => (whole?, &self.unknown[..]),
+        let ((json, nested), unknown_fields, dropped_fields) = match with(&rest) {
+            Err(_) if !named.is_empty() => (with(&rest[..known_len])?, Vec::new(), named),
+            whole => (whole?, named, Vec::new()),
         };
-        let unknown = unknown.iter().take(UNKNOWN_NAMED.0);
-        let unknown_fields = unknown.map(|(field, _)| prose::cut(field, UNKNOWN_NAMED.1)).collect();
         let data = nested.pointer("/0/0/0/0/0/0/0/0/data").filter(|_| !own_id.is_empty());
         Ok(Event {
             id,
@@ -171,6 +171,7 @@ impl Written<'_> {
             json: json.into(),
             own_id,
             unknown_fields,
+            dropped_fields,
             not_before: millis.map_or(0, |millis| Timestamp::from_millis(millis).0),
             data_digest: data.map(digest_of).unwrap_or_default(),
             ..Event::default()
