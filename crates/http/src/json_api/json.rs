@@ -14,6 +14,7 @@ use prost_reflect::{
 use serde_json::{Map, Value};
 
 use super::format::Format;
+use super::source::Source;
 use super::typed::{self, PAYLOAD, PAYLOADS, bytes, enum_value};
 
 const ANY: &str = "google.protobuf.Any";
@@ -29,15 +30,17 @@ pub(super) fn read(
     if text.iter().all(u8::is_ascii_whitespace) {
         return Ok(DynamicMessage::new(message.clone()));
     }
-    let mut value = match first_value(text)? {
-        Ok(value) => value,
+    let mended;
+    let (mut value, text) = match first_value(text)? {
+        Ok(value) => (value, text),
         Err(_) => {
-            let mended = crate::body::mended(text)?;
-            first_value(mended.as_bytes())?.map_err(|error| error.to_string())?
+            mended = crate::body::mended(text)?;
+            let text = mended.as_bytes();
+            (first_value(text)?.map_err(|error| error.to_string())?, text)
         }
     };
-    let count = &MessageCount::default();
-    Reader { shorthand, count }.message(&mut value, message)?;
+    let (count, source) = (&MessageCount::default(), Source::of(text, &value));
+    Reader { shorthand, count, source }.message(&mut value, message)?;
     DynamicMessage::deserialize(message.clone(), &value)
         .map_err(|error| typed::mistake(&value, message).unwrap_or_else(|| error.to_string()))
 }
@@ -79,16 +82,18 @@ pub(super) fn write_error(error: &WireError, format: Format) -> Result<Vec<u8>, 
 struct Reader<'p> {
     shorthand: bool,
     count: &'p MessageCount,
+    /// Of the value at hand.
+    source: Source<'p>,
 }
 
 impl Reader<'_> {
     fn message(self, value: &mut Value, message: &MessageDescriptor) -> Result<(), String> {
         self.count.add(1)?;
         match (message.full_name(), &mut *value) {
-            (PAYLOAD, value) if self.shorthand => return expand(value),
+            (PAYLOAD, value) if self.shorthand => return expand(value, self.source),
             (PAYLOADS, Value::Array(list)) if self.shorthand => {
                 self.count.add(list.len())?;
-                list.iter_mut().try_for_each(expand)?;
+                self.source.each_item(list, expand)?;
                 let list = Value::Array(std::mem::take(list));
                 *value = Value::Object(Map::from_iter([("payloads".to_owned(), list)]));
                 return Ok(());
@@ -107,13 +112,11 @@ impl Reader<'_> {
         let Value::Object(fields) = value else {
             return Ok(());
         };
-        for (name, value) in fields {
+        self.source.each_field(fields, |name, value, source| {
             let field = message.get_field_by_json_name(name);
-            if let Some(field) = field.or_else(|| message.get_field_by_name(name)) {
-                self.field(value, &field)?;
-            }
-        }
-        Ok(())
+            let field = field.or_else(|| message.get_field_by_name(name));
+            field.map_or(Ok(()), |field| Self { source, ..self }.field(value, &field))
+        })
     }
 
     fn field(self, value: &mut Value, field: &FieldDescriptor) -> Result<(), String> {
@@ -122,14 +125,15 @@ impl Reader<'_> {
                 return Ok(());
             };
             let kind = entry.map_entry_value_field().kind();
-            let mut values = entries.values_mut();
-            return values.try_for_each(|value| self.single(value, &kind));
+            return self.source.each_field(entries, |_, value, source| {
+                Self { source, ..self }.single(value, &kind)
+            });
         }
         let kind = field.kind();
         match value {
-            Value::Array(list) if field.is_list() => {
-                list.iter_mut().try_for_each(|value| self.single(value, &kind))
-            }
+            Value::Array(list) if field.is_list() => self
+                .source
+                .each_item(list, |value, source| Self { source, ..self }.single(value, &kind)),
             // A field that is null counts as absent.
             Value::Null => Ok(()),
             value => self.single(value, &kind),
@@ -184,12 +188,16 @@ fn is_long(value: &Value) -> bool {
 }
 
 /// Changes a payload in either form into the long form.
-fn expand(value: &mut Value) -> Result<(), String> {
+fn expand(value: &mut Value, source: Source<'_>) -> Result<(), String> {
     if is_long(value) {
         return Ok(());
     }
     let kind = value.as_object_mut().and_then(|object| object.remove(MESSAGE_TYPE));
-    let text = |value: &Value| serde_json::to_vec(value).map_err(|error| error.to_string());
+    let written = source.text_without(kind.as_ref().map(|_| MESSAGE_TYPE));
+    let text = |value: &Value| match &written {
+        Some(written) => Ok(laid_out(written.as_bytes(), None)),
+        None => serde_json::to_vec(value).map_err(|error| error.to_string()),
+    };
     *value = match (&*value, kind) {
         (Value::Null, _) => long(&[("encoding", b"binary/null")], None),
         (value, None) => long(&[("encoding", b"json/plain")], Some(&text(value)?)),

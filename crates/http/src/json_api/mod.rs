@@ -18,6 +18,7 @@ mod format;
 mod headers;
 mod json;
 mod openapi;
+mod source;
 #[cfg(test)]
 mod tests;
 mod typed;

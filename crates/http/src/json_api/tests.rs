@@ -319,3 +319,18 @@ fn the_documents_name_every_path() {
         assert!(v2["definitions"][name].is_object(), "{name}");
     }
 }
+
+#[test]
+fn payloads_keep_their_digits() {
+    use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest as Start;
+    let body = r#"{"input": [7, {"amount": 25000000000000000001}, {"_protoMessageType": "a.B", "rate": 1.10}],
+        "memo": {"fields": {"rate": [1.000000000000000001, "a b"]}}}"#;
+    for body in [format!("{body} ignored"), format!("\u{feff}{body}")] {
+        let start = message("workflowservice.v1.StartWorkflowExecutionRequest");
+        let start: Start =
+            json::read(body.as_bytes(), &start, true).unwrap().transcode_to().unwrap();
+        let input = Vec::from_iter(start.input.unwrap().payloads.into_iter().map(|it| it.data));
+        assert_eq!(input, ["7", r#"{"amount":25000000000000000001}"#, r#"{"rate":1.10}"#]);
+        assert_eq!(start.memo.unwrap().fields["rate"].data, r#"[1.000000000000000001,"a b"]"#);
+    }
+}
