@@ -1,6 +1,6 @@
 """The ways to get the server that compile it: `cargo xtask test installs`. The installs take the last commit.
 
-All builds share a folder, so that the dependencies compile once. Cargo compiles our own crates again for each source.
+All builds share a folder, so that the dependencies compile once.
 """
 
 import os
@@ -14,6 +14,7 @@ from installed import does_all_work
 from user import ROOT, one, passes
 
 pytestmark = [pytest.mark.nightly, pytest.mark.timeout(2 * 3600)]
+CRATES = [tomllib.loads(file.read_text())["package"] for file in [*ROOT.glob("crates/*/Cargo.toml"), ROOT / "xtask/Cargo.toml"]]
 
 
 def build(*command, cwd):
@@ -28,6 +29,12 @@ def is_as_good_as_a_build_in_the_checkout(user, app, program):
     syncs = re.findall(r"(fsync|fdatasync)\(\d+<[^>]*\.db-wal>", trace.read_text())
     # The writer and the thread for checkpoints each begin with one fsync.
     assert syncs.count("fsync") <= 2 < syncs.count("fdatasync"), syncs
+
+
+@pytest.fixture(autouse=True)
+def without_builds_of_other_sources():
+    """An install from Git would take them for its own, with the paths that their build scripts have written."""
+    build("cargo", "clean", "--release", *(f"--package={crate['name']}" for crate in CRATES), cwd=ROOT)
 
 
 @pytest.fixture(scope="session")
@@ -50,6 +57,5 @@ def test_pip_installs_from_git(user, app):
 
 
 def test_each_crate_builds_from_its_package():
-    crates = [tomllib.loads(file.read_text())["package"] for file in [*ROOT.glob("crates/*/Cargo.toml"), ROOT / "xtask/Cargo.toml"]]
-    excluded = [f"--exclude={crate['name']}" for crate in crates if crate.get("publish") is False]
+    excluded = [f"--exclude={crate['name']}" for crate in CRATES if crate.get("publish") is False]
     build("cargo", "package", "--workspace", "--locked", "--allow-dirty", *excluded, cwd=ROOT)
