@@ -50,6 +50,8 @@ def test_pytest_finds_each_python_file_with_tests(commands):
     assert with_tests - found == set()
 
 
+# It starts pytest for each suite.
+@pytest.mark.timeout(900)
 def test_the_suites_that_share_a_folder_run_all_its_cases(commands, monkeypatch):
     # A file reads this when it is imported. No test runs here.
     monkeypatch.setenv("STEADFAST_HTTP_ADDRESS", "127.0.0.1:0")

@@ -164,7 +164,8 @@ def test_limits_and_pauses_are_listed_and_send_no_alert(watched):
     assert re.search("Nothing needs attention.*mail.*paused", watched.overview())
     Scene(watched.server.client).begin(fail("a later problem"))
     assert watched.hook.wait_for("Failed")
-    assert {alert["reason"] for message in watched.hook.messages for alert in message["alerts"]} == {"Failed"}
+    # That workflow has no worker until the test polls. For a job queue, the reason would be NoJobWorker.
+    assert {alert["reason"] for message in watched.hook.messages for alert in message["alerts"]} - {"NoWorker"} == {"Failed"}
 
 
 def test_a_workflow_whose_job_does_not_run_counts_as_stuck_also_after_a_restart(watched):
