@@ -32,7 +32,7 @@ use uuid::Uuid;
 use self::departures::Departures;
 pub use self::network::{
     AUTH, BULK_LEVEL, COLD_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL,
-    SITES_LEVEL, STREAMS_LEVEL,
+    SAFEGUARDS_LEVEL, SITES_LEVEL, STREAMS_LEVEL,
 };
 pub use self::request::{Kind, Look, Looked, PeerRequest, Received, Status, id_of, refusal};
 pub use self::riders::Riders;

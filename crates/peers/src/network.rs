@@ -80,6 +80,8 @@ pub const SITES_LEVEL: u32 = 5;
 pub const COLD_LEVEL: u32 = 6;
 /// The level of a node that also knows streams and chunks.
 pub const STREAMS_LEVEL: u32 = 7;
+/// The level of a node that also keeps replays, retries and deletions from losing or doubling work.
+pub const SAFEGUARDS_LEVEL: u32 = 8;
 
 impl Contact {
     /// Whether the member can own shards, and has a lower level.
@@ -120,7 +122,7 @@ impl Endpoint {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: Some(wall_time().0),
             settings,
-            level: STREAMS_LEVEL,
+            level: SAFEGUARDS_LEVEL,
         }
         .encode_to_vec()
         .into()
