@@ -111,8 +111,25 @@ impl Around<'_> {
             let problem = function::stuck_runs(id, &group.error, group.count.cast_signed(), oldest);
             problems.listed.push(Listed { workflow_type: id.clone(), problem });
         }
-        self.add_held_back(server.now, &mut problems).await?;
+        let held_back = self.add_held_back(server.now, &mut problems).await;
+        match self.damaged_rows().await? {
+            Some(damage) => {
+                problems.listed.insert(0, damage);
+                problems.is_complete &= held_back.is_ok();
+            }
+            None => held_back?,
+        }
         Ok(problems)
+    }
+
+    async fn damaged_rows(self) -> Result<Option<Listed>, WireError> {
+        let node = &self.frontend.node;
+        if node.functions.apps.catalogs.of(self.namespace.id).is_empty() {
+            return Ok(None);
+        }
+        let rows = node.shards.read_bus(self.namespace, read::damage).await?;
+        let listed = |problem| Listed { workflow_type: String::new(), problem };
+        Ok(function::damaged_rows(&rows).map(listed))
     }
 
     async fn add_held_back(self, now: Timestamp, problems: &mut Problems) -> Result<(), WireError> {

@@ -1,6 +1,7 @@
 //! Why a function as a whole does not progress, its rows among the problems of a namespace, and what the rules must know about the
 //! surroundings of one of its runs.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use prose::counted;
@@ -12,7 +13,7 @@ use proto::steadfast::api::v1::{
 use super::around::Surroundings;
 use super::words::{Target, Words, say};
 use super::{Finding, action, explanation, whole};
-use crate::events::event_bus::read::Line;
+use crate::events::event_bus::read::{Damage, Line};
 use crate::values::time::Timestamp;
 
 /// The overview, the alerts, the metrics and `why` report a failure for this long.
@@ -394,6 +395,21 @@ pub fn stuck_runs(
         since: since.map(Timestamp::to_proto),
         ..problem(Level::Warning, Reason::FunctionFails, function_id, count, [sentence, detail])
     }
+}
+
+/// Rows of the event bus that could not be decoded.
+pub fn damaged_rows(rows: &[Damage]) -> Option<Problem> {
+    let since = rows.iter().map(|row| row.quarantined_at).min()?;
+    let count = rows.len() as i64;
+    let contents = Vec::from_iter(BTreeSet::from_iter(rows.iter().map(|row| row.content)));
+    let sentence = say(&format!("The database has {} of events", counted(count, "damaged row")));
+    let sentence = sentence.strong().text(format!(": {}.", contents.join("; ")));
+    let detail = say("Without this data, a run may be missing, stuck or doubled. Run ");
+    let detail = detail.code("steadfast doctor").text(", and check the disk.");
+    Some(Problem {
+        since: since.map(Timestamp::to_proto),
+        ..problem(Level::Error, Reason::FunctionFails, "", count, [sentence, detail])
+    })
 }
 
 /// A paused function for which events wait.

@@ -32,6 +32,8 @@ pub(crate) struct Outbox {
     under_way: BTreeMap<u64, usize>,
     /// Those whose rows must be removed.
     pub(crate) answers: Vec<(u64, MessageAnswer)>,
+    /// The rows that the last [`Self::send`] could not read. They may be damaged, or of a newer version.
+    pub(crate) unreadable: Vec<u64>,
     /// It goes on when so many reads have ended.
     pub(crate) needs_reads: u64,
 }
@@ -60,6 +62,7 @@ impl Outbox {
             has_sent_new: false,
             under_way,
             answers,
+            unreadable: Vec::new(),
             needs_reads: 0,
         }
     }
@@ -152,14 +155,17 @@ impl Outbox {
             }
         };
         let mut envelopes = Vec::new();
+        self.unreadable.clear();
         for (seq, value) in found {
+            if self.under_way.contains_key(&seq) {
+                continue;
+            }
             let size = value.len();
-            // A row that cannot be read stays for a newer version.
-            if !self.under_way.contains_key(&seq)
-                && let Some(envelope) = envelope(seq, value)
-            {
+            if let Some(envelope) = envelope(seq, value) {
                 envelopes.push(envelope);
                 self.under_way.insert(seq, size);
+            } else {
+                self.unreadable.push(seq);
             }
         }
         Ok(envelopes)

@@ -46,7 +46,7 @@ impl Shards {
     /// Carries out one of [`engine::events::event_bus::read`], on any node.
     ///
     /// # Errors
-    /// The store is unavailable.
+    /// The store is unavailable, or a row is damaged.
     pub async fn read_bus<T>(
         &self,
         namespace: &Arc<Namespace>,
@@ -55,10 +55,12 @@ impl Shards {
         let target = bus(namespace);
         let (key, mut results) = (target.key(target.run_id.unwrap_or_default()), Vec::new());
         loop {
-            match read(&mut Found::new(&results)) {
-                Ok(found) => return Ok(found),
-                Err(query) => results.extend(read_rows(self.store(), &key, vec![query]).await?),
-            }
+            let mut found = Found::new(&results);
+            let query = match read(&mut found) {
+                Ok(answer) => return found.finish().map(|()| answer).map_err(CallError::Rejected),
+                Err(query) => query,
+            };
+            results.extend(read_rows(self.store(), &key, vec![query]).await?);
         }
     }
 }

@@ -2,11 +2,10 @@
 //! counts, however late the bus gets to the two.
 
 use bytes::Bytes;
-use prost::Message as _;
 
 use super::keys;
 use super::keys::Table;
-use super::transaction::{Decided, PAGE, Transaction};
+use super::transaction::{Decided, PAGE, Transaction, decode};
 use crate::events::functions::Event;
 use crate::owned_rows::key::{everything, signed_at};
 use crate::values::formats::event_bus::{Gate, Position};
@@ -23,20 +22,23 @@ impl Transaction<'_> {
     pub(super) fn next(&mut self) -> Decided<Next> {
         self.follow_retention();
         let timers = self.rows.scan(Table::Timers.key().range(), 1);
-        let events = self
-            .rows
-            .scan(keys::event(self.head.dispatched + 1)..Table::Events.key().range().end, 1);
-        let (timer, event) =
-            (timers?.pop().map(|(key, _)| (signed_at(&key, 1), key)), events?.pop());
+        let event = self.next_event()?;
+        let timer = timers?.pop().map(|(key, _)| (signed_at(&key, 1), key));
         let is_begun = self.head.position != Position::default();
         Ok(match (timer, event.map(|(key, row)| (signed_at(&key, 1), row))) {
             (Some((due, key)), Some((time, _))) if due < time && !is_begun => Next::Timer(key),
             (_, Some((time, row))) => {
-                Next::Event(Box::new(Event { time, ..Event::decode(row).unwrap_or_default() }))
+                Next::Event(Box::new(Event { time, ..decode(&keys::event(time), row)? }))
             }
             (Some((due, key)), None) if due <= self.time() => Next::Timer(key),
             (timer, None) => Next::Nothing(timer.map(|(due, _)| due)),
         })
+    }
+
+    /// The key and the row of the oldest event that has not reached all its receivers.
+    pub(super) fn next_event(&mut self) -> Decided<Option<(Bytes, Bytes)>> {
+        let pending = keys::event(self.head.dispatched + 1)..Table::Events.key().range().end;
+        Ok(self.rows.scan(pending, 1)?.pop())
     }
 
     pub(super) fn carry_out(&mut self, next: &Next) -> Decided {

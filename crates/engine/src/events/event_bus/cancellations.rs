@@ -1,12 +1,11 @@
 //! Cancels many runs of a function. Run ids sort by time, so this goes through a range of rows, a page at a time.
 
 use bytes::Bytes;
-use prost::Message as _;
 use proto::steadfast::api::v1 as api;
 use ulid::Ulid;
 
 use super::keys::Table;
-use super::transaction::{Decided, PAGE, Transaction, later};
+use super::transaction::{Decided, PAGE, Transaction, decode, later};
 use crate::events::functions::new_id;
 use crate::owned_rows::key::after;
 use crate::values::formats::event_bus::{Cancellation, Run};
@@ -52,9 +51,8 @@ impl Transaction<'_> {
             .rows
             .scan(next..runs_from(millis(cancellation.created_before.as_ref()) + 1), 4 * PAGE)?;
         for (key, row) in &runs {
-            if Run::decode(row.clone())
-                .is_ok_and(|run| run.function_id == cancellation.function_id && !run.is_closed)
-            {
+            let run: Run = decode(key, row.clone())?;
+            if run.function_id == cancellation.function_id && !run.is_closed {
                 let cancel = Cancel {
                     reason: format!("by the cancellation {}", cancellation.id),
                     condition: cancellation.condition.clone(),

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::keys;
 use super::keys::Table;
-use super::transaction::{Decided, PAGE, Transaction, later};
+use super::transaction::{Decided, PAGE, Transaction, decode, later};
 use crate::events::functions::Catalog;
 use crate::values::formats::event_bus::gate_use::Limit;
 use crate::values::formats::event_bus::{Claim, Gate, GateUse, Run};
@@ -260,7 +260,7 @@ impl Transaction<'_> {
                 gate.waiting = 0;
                 break;
             };
-            let claim_key = <Bytes as prost::Message>::decode(row).unwrap_or_default();
+            let claim_key: Bytes = decode(&place, row)?;
             let mut claim: Claim = self.get(&claim_key)?.unwrap_or_default();
             let demand =
                 claim.next_gate().map(|next| next.demand(&claim.function_id, &self.around.catalog));

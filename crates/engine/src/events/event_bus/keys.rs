@@ -111,6 +111,8 @@ pub(super) enum Table {
     Pins = 31,
     /// By the digest of a function's id and an event's id: a `Lineage`.
     Lineages = 32,
+    /// By the key of a damaged row: a `QuarantinedRow`.
+    Quarantine = 33,
 }
 
 impl Table {
@@ -125,6 +127,23 @@ impl Table {
     pub(super) fn has(self, key: &[u8]) -> bool {
         key.first() == Some(&(self as u8))
     }
+}
+
+/// What the row with this key has, for people.
+pub(super) fn content(key: &[u8]) -> &'static str {
+    use Table::*;
+    let contents: [(&[Table], &str); 8] = [
+        (&[Head], "the state of the event bus"),
+        (&[Events, EventIds, Outcomes], "an event"),
+        (&[Backlog, Held, HeldEvents, SingletonLines, Delayed], "an event that waits"),
+        (&[OwnIds, Windows, Reruns, Lineages, Singletons], "a record that prevents a second run"),
+        (&[Paths, Waits, Signals, WaitsOfRuns], "a wait for an event"),
+        (&[Claims, Gates, Lines, Inquiries, Counts], "the state of a limit"),
+        (&[Crons], "a cron"),
+        (&[Pauses], "a pause"),
+    ];
+    let found = contents.iter().find(|(tables, _)| tables.iter().any(|table| table.has(key)));
+    found.map_or("a record about a run", |(_, content)| *content)
 }
 
 pub(super) fn event(time: i64) -> Bytes {

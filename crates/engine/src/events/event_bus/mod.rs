@@ -8,12 +8,13 @@
 //! - [`windows`]: what counts for a time. [`singletons`]: one run at a time.
 //! - [`pause`]: functions whose events wait. [`pins`]: the events that their runs will need. [`rerun`]: a run that repeats another one.
 //! - [`permits`]: the same gates for workflows and activities.
-//! - [`crons`], [`cancellations`], [`review`]: work that goes on by timers.
+//! - [`crons`], [`cancellations`], [`review`]: work that goes on by timers. [`damage`]: rows that cannot be decoded.
 //! - [`read`]: what needs nothing but the store. [`search`]: lists of events.
 
 mod agenda;
 mod cancellations;
 mod crons;
+mod damage;
 mod dispatch;
 mod events;
 mod flow;

@@ -5,14 +5,13 @@
 //! the timers of the function's debounces and batches. On the bus's own agenda, they would all be overdue.
 
 use bytes::Bytes;
-use prost::Message as _;
 use proto::steadfast::api::v1::HeldBack;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
 
 use super::keys;
 use super::keys::Table;
-use super::transaction::{Decided, PAGE, Transaction};
+use super::transaction::{Decided, PAGE, Transaction, decode};
 use crate::events::functions::event::TIMER;
 use crate::events::functions::{Event, Function};
 use crate::owned_rows::key::signed_at;
@@ -180,7 +179,7 @@ impl Transaction<'_> {
             return Ok(());
         }
         self.count_bytes(row.len());
-        let event = Event::decode(row).unwrap_or_default();
+        let event: Event = decode(entry, row)?;
         let parsed = event.parsed();
         pause.crons.retain(|waiting| Some(waiting.as_str()) != cron_of(&event, &parsed));
         self.change_counts(&function.id, |counts| counts.paused -= 1)?;

@@ -15,9 +15,10 @@ use crate::events::functions::event::INTERNAL;
 use crate::events::functions::{Catalog, Event};
 use crate::owned_rows::key::just;
 use crate::owned_rows::{FoundRows, RowQuery};
-use crate::values::formats::event_bus::{Cancellation, Claim, EventId, Gate, Head};
+use crate::values::formats::event_bus::{Cancellation, Claim, EventId, Gate, Head, QuarantinedRow};
 pub use crate::values::formats::event_bus::{Lineage, Pause};
 use crate::values::formats::permits::Holder;
+use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
 /// One query reads at most so many bytes.
@@ -33,19 +34,44 @@ const OUTCOMES_MAX: (usize, usize) = (10, 1000);
 pub type Read<T> = Result<T, RowQuery>;
 
 /// The results so far, in the order of their queries.
-pub struct Found<'f>(std::slice::Iter<'f, FoundRows>);
+pub struct Found<'f> {
+    results: std::slice::Iter<'f, FoundRows>,
+    /// The key of a row that could not be decoded.
+    damaged: Option<Bytes>,
+}
 
 impl<'f> Found<'f> {
     pub fn new(results: &'f [FoundRows]) -> Self {
-        Self(results.iter())
+        Self { results: results.iter(), damaged: None }
+    }
+
+    /// # Errors
+    /// The read has left out a damaged row, so its result is wrong.
+    pub fn finish(self) -> Result<(), Rejection> {
+        self.damaged.map_or(Ok(()), |key| Err(damaged(&key)))
     }
 
     pub(super) fn query(&mut self, query: RowQuery) -> Read<&'f FoundRows> {
-        self.0.next().ok_or(query)
+        self.results.next().ok_or(query)
+    }
+
+    pub(super) fn decode<'r, M: Message + Default>(
+        &mut self,
+        rows: impl IntoIterator<Item = &'r (Bytes, Bytes)>,
+    ) -> Vec<M> {
+        let decode = |(key, row): &(Bytes, Bytes)| {
+            M::decode(row.clone()).inspect_err(|_| self.damaged = Some(key.clone())).ok()
+        };
+        rows.into_iter().filter_map(decode).collect()
+    }
+
+    fn all<M: Message + Default>(&mut self, query: RowQuery) -> Read<Vec<M>> {
+        let rows = self.query(query)?;
+        Ok(self.decode(rows.iter().flatten()))
     }
 
     fn get<M: Message + Default>(&mut self, key: &Bytes) -> Read<Option<M>> {
-        Ok(decoded(self.query(RowQuery::of(vec![just(key)], 1))?.iter().flatten()).next())
+        Ok(self.all(RowQuery::of(vec![just(key)], 1))?.pop())
     }
 
     /// The last rows of a range, and whether it may have more.
@@ -61,10 +87,34 @@ impl<'f> Found<'f> {
     }
 }
 
-pub(super) fn decoded<'r, M: Message + Default>(
-    rows: impl IntoIterator<Item = &'r (Bytes, Bytes)>,
-) -> impl Iterator<Item = M> {
-    rows.into_iter().filter_map(|(_, row)| M::decode(row.clone()).ok())
+pub(super) fn damaged(key: &[u8]) -> Rejection {
+    Rejection::Internal(format!("a row of the database is damaged: {}", keys::content(key)))
+}
+
+/// A row that cannot be decoded.
+#[derive(Debug)]
+pub struct Damage {
+    pub(crate) content: &'static str,
+    pub(crate) quarantined_at: Option<Timestamp>,
+}
+
+/// The rows in quarantine, and a damaged one that makes the bus or the list of functions fail.
+///
+/// # Errors
+/// The next query.
+pub fn damage(found: &mut Found<'_>) -> Read<Vec<Damage>> {
+    let tables = [Table::Quarantine, Table::Head, Table::Pauses, Table::Counts];
+    let rows = found.query(RowQuery::of(tables.map(|table| table.key().range()).into(), 1000))?;
+    let [quarantine, head, pauses, counts] = &rows[..] else { return Ok(Vec::new()) };
+    let quarantined = found.decode::<QuarantinedRow>(quarantine).into_iter();
+    found.decode::<api::HeldBack>(counts);
+    found.decode::<Pause>(pauses);
+    found.decode::<Head>(head);
+    let in_place = found.damaged.take().map(|key| (key, None));
+    let all = quarantined.map(|row| (row.key, Some(Timestamp(row.time)))).chain(in_place);
+    Ok(all
+        .map(|(key, quarantined_at)| Damage { content: keys::content(&key), quarantined_at })
+        .collect())
 }
 
 /// # Errors
@@ -87,9 +137,9 @@ pub fn is_sent_event(key: &[u8], value: &Bytes) -> bool {
 /// # Errors
 /// The next query.
 pub fn events(ids: &[&str], found: &mut Found<'_>) -> Read<Vec<Event>> {
-    let named = found
-        .query(RowQuery::of(ids.iter().map(|id| just(&Table::EventIds.row(id))).collect(), 1))?;
-    events_at(decoded::<EventId>(named.iter().flatten()).map(|id| id.time), found)
+    let rows = ids.iter().map(|id| just(&Table::EventIds.row(id)));
+    let named = found.all::<EventId>(RowQuery::of(rows.collect(), 1))?;
+    events_at(named.iter().map(|id| id.time), found)
 }
 
 pub(super) fn events_at(
@@ -100,7 +150,7 @@ pub(super) fn events_at(
     if ranges.is_empty() {
         return Ok(Vec::new());
     }
-    Ok(decoded(found.query(RowQuery::of(ranges, 1))?.iter().flatten()).collect())
+    found.all(RowQuery::of(ranges, 1))
 }
 
 /// What an event has done to a function, if it has reached that.
@@ -122,7 +172,7 @@ pub fn outcome(
 pub fn lineages(runs: &[api::FunctionRun], found: &mut Found<'_>) -> Read<Vec<Option<Lineage>>> {
     let rows = runs.iter().map(|run| just(&keys::lineage(&run.function_id, &run.event_id)));
     let rows = found.query(RowQuery::of(rows.collect(), 1))?;
-    Ok(rows.iter().map(|rows| decoded(rows).next()).collect())
+    Ok(rows.iter().map(|rows| found.decode(rows).pop()).collect())
 }
 
 /// The functions that are paused.
@@ -131,7 +181,7 @@ pub fn lineages(runs: &[api::FunctionRun], found: &mut Found<'_>) -> Read<Vec<Op
 /// The next query.
 pub fn pauses(found: &mut Found<'_>) -> Read<Vec<Pause>> {
     let (rows, _) = found.newest(Table::Pauses.key().range(), usize::MAX)?;
-    Ok(decoded::<Pause>(rows).filter(|pause| !pause.is_resumed).collect())
+    Ok(found.decode::<Pause>(rows).into_iter().filter(|pause| !pause.is_resumed).collect())
 }
 
 /// Events as the API shows them. The statuses of their runs are not set. Unless they are `whole`, large parts are left out.
@@ -146,7 +196,7 @@ pub fn describe(events: &[Event], whole: bool, found: &mut Found<'_>) -> Read<Ve
         count + 1,
     ))?;
     let described = events.iter().zip(outcomes).map(|(event, rows)| {
-        let mut outcomes = Vec::<api::EventOutcome>::from_iter(decoded(rows).take(count));
+        let mut outcomes = found.decode::<api::EventOutcome>(rows.iter().take(count));
         outcomes.sort_by(|one, other| {
             (one.kind, &one.function_id, &one.run_id).cmp(&(
                 other.kind,
@@ -181,20 +231,15 @@ pub fn describe(events: &[Event], whole: bool, found: &mut Found<'_>) -> Read<Ve
 /// The next query.
 pub fn held_back(found: &mut Found<'_>) -> Read<Vec<(String, api::HeldBack)>> {
     let (rows, _) = found.newest(Table::Counts.key().range(), usize::MAX)?;
-    let counts = rows.iter().map(|(key, row)| {
-        (
-            String::from_utf8_lossy(&key[1..]).into_owned(),
-            Message::decode(row.clone()).unwrap_or_default(),
-        )
-    });
-    Ok(counts.collect())
+    let ids = rows.iter().map(|(key, _)| String::from_utf8_lossy(&key[1..]).into_owned());
+    Ok(ids.zip(found.decode(rows)).collect())
 }
 
 /// # Errors
 /// The next query.
 pub fn cancellations(found: &mut Found<'_>) -> Read<Vec<api::Cancellation>> {
     let (rows, _) = found.newest(Table::Cancellations.key().range(), 1000)?;
-    Ok(decoded::<Cancellation>(rows).map(|stored| stored.cancellation).collect())
+    Ok(found.decode::<Cancellation>(rows).into_iter().map(|stored| stored.cancellation).collect())
 }
 
 /// The line in which a claim waits.
@@ -230,11 +275,12 @@ pub fn holders(run_id: &str, number: u64, found: &mut Found<'_>) -> Read<Vec<Str
     let Some(next) = waiting.next_gate() else { return Ok(Vec::new()) };
     // The ids of the runs of about a year begin with the same three characters. That leaves out the claims of workflows.
     let of_runs = Table::Claims.key().text(run_id.get(..3).unwrap_or_default()).range();
-    let rows = found.query(RowQuery::of(vec![of_runs], CLAIMS_EXAMINED))?;
+    let claims = found.all::<Claim>(RowQuery::of(vec![of_runs], CLAIMS_EXAMINED))?;
     let has_passed = |claim: &Claim| {
         claim.gates.iter().take(claim.passed as usize).any(|used| used.gate == next.gate)
     };
-    Ok(decoded::<Claim>(rows.iter().flatten())
+    Ok(claims
+        .into_iter()
         .filter(has_passed)
         .map(|claim| claim.run_id)
         .take(HOLDERS_NAMED)

@@ -1,11 +1,10 @@
 //! After a registration, a function may have higher limits, or none. So the bus goes through all gates, and lets their lines move.
 
 use bytes::Bytes;
-use prost::Message as _;
 use proto::steadfast::api::v1::HeldBack;
 
 use super::keys::Table;
-use super::transaction::{Decided, PAGE, Transaction};
+use super::transaction::{Decided, PAGE, Transaction, decode};
 use crate::owned_rows::key::after;
 use crate::values::formats::event_bus::Gate;
 
@@ -35,7 +34,8 @@ impl Transaction<'_> {
             None => self.remove(key.clone()),
         }
         for (key, row) in gates {
-            if let Some(gate) = Gate::decode(row).ok().filter(|gate| gate.waiting > 0) {
+            let gate: Gate = decode(&key, row)?;
+            if gate.waiting > 0 {
                 self.save_gate(key, gate, Some(self.time()));
             }
         }

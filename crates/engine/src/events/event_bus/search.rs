@@ -6,7 +6,7 @@ use prose::search::Needle;
 use proto::steadfast::api::v1 as api;
 
 use super::keys;
-use super::read::{self, BYTES_MAX, Found, Read, decoded};
+use super::read::{self, BYTES_MAX, Found, Read};
 use crate::events::functions::event::INTERNAL;
 use crate::events::functions::{Event, Expression, Work, id_bits};
 use crate::owned_rows::key::signed_at;
@@ -109,7 +109,7 @@ impl Search {
             let count = if is_plain { 4 * self.count } else { EXAMINED_MAX.0 };
             let (rows, has_more) =
                 found.newest(keys::event(times.start)..keys::event(times.end), count)?;
-            let events = Vec::from_iter(decoded::<Event>(rows));
+            let events = found.decode::<Event>(rows);
             let last = events.last().map_or(times.end, |event| event.time);
             (events, has_more.then_some(Timestamp(last)))
         } else {

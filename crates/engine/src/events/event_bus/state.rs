@@ -8,13 +8,15 @@ use prost::Message as _;
 use uuid::Uuid;
 
 use super::agenda::Next;
+use super::keys::Table;
+use super::read::damaged;
 use super::request::{Progress, Request, Response};
-use super::transaction::{Decided, PAGE, Surroundings, Transaction};
+use super::transaction::{Decided, PAGE, Surroundings, Transaction, Undone};
 use crate::Env;
 use crate::events::functions::BUS_ID;
 use crate::machine::{Envelope, Kind, Message, StartOutcome};
-use crate::owned_rows::cache::Missing;
 use crate::owned_rows::driver::{Driver, Receipt};
+use crate::owned_rows::outbox::Outbox;
 use crate::owned_rows::rules::Rules;
 use crate::owned_rows::{Advanced, Ticket};
 use crate::values::formats::event_bus::{Change, OutboxEntry};
@@ -65,13 +67,6 @@ pub(super) struct ReadWait {
     until: u64,
     /// How often in a row it has missed rows.
     misses: u32,
-}
-
-/// Why a transaction was undone.
-enum Undone {
-    Missing,
-    /// The panic hook has logged it.
-    Panicked,
 }
 
 struct Round<'r> {
@@ -134,6 +129,7 @@ impl State {
         self.driver.rows.uses = 0;
         self.follow_agenda(round);
         round.advanced.messages = self.driver.messages(round.now.time, envelope);
+        self.examine_unreadable(round);
         let of_agenda = if let Agenda::Open(wait) = self.agenda { Some(wait) } else { None };
         if self
             .tasks
@@ -148,13 +144,24 @@ impl State {
         self.driver.end_round(commits.1, std::mem::take(&mut round.advanced))
     }
 
+    /// A message that is not damaged, but of a newer version, stays in the outbox.
+    fn examine_unreadable(&mut self, round: &mut Round<'_>) {
+        for seq in std::mem::take(&mut self.driver.outbox.unreadable) {
+            let key = Outbox::key(seq);
+            if let Err(Undone::Missing) = self.transact(round, |it| it.get::<OutboxEntry>(&key)) {
+                self.driver.outbox.failed(seq, round.now.time.millis());
+            }
+            self.open_agenda();
+        }
+    }
+
     fn remove_answered(&mut self, round: &mut Round<'_>) {
         let before = std::mem::take(&mut self.answers_wait);
         for (seq, answer) in self.driver.take_answers() {
             let receipt =
                 match self.transact(round, |transaction| transaction.answered(seq, &answer)) {
                     Ok(true) => Receipt::Removed,
-                    Ok(false) | Err(Undone::Panicked) => Receipt::Failed,
+                    Ok(false) | Err(Undone::Panicked | Undone::Damaged(_)) => Receipt::Failed,
                     Err(Undone::Missing) => {
                         self.answers_wait = self.missed(before);
                         Receipt::Missing
@@ -197,6 +204,11 @@ impl State {
                     });
                     return Some(Task { wait: self.missed(task.wait), ..task });
                 }
+                Err(Undone::Damaged(key)) => {
+                    round.advanced.answers.push((task.ticket, Err(damaged(&key))));
+                    self.open_agenda();
+                    return None;
+                }
                 Err(Undone::Panicked) => {
                     round.advanced.answers.push((
                         task.ticket,
@@ -219,7 +231,11 @@ impl State {
         {
             self.agenda = match self.do_next(round) {
                 Ok(Next::Nothing(until)) => Agenda::Idle(until.map(Timestamp)),
-                Ok(_) | Err(Undone::Panicked) => Agenda::Open(ReadWait::default()),
+                // Without its head, the bus would dispatch all events again.
+                Err(Undone::Damaged(key)) if Table::Head.has(&key) => Agenda::Idle(None),
+                Ok(_) | Err(Undone::Panicked | Undone::Damaged(_)) => {
+                    Agenda::Open(ReadWait::default())
+                }
                 Err(Undone::Missing) => Agenda::Open(self.missed(wait)),
             };
         }
@@ -241,24 +257,43 @@ impl State {
                 self.rehearse(round, |transaction| transaction.look_ahead(&next));
                 return Err(Undone::Missing);
             }
-            Ok(()) => {}
+            done => done?,
         }
         Ok(next)
     }
 
-    /// Runs a transaction, and keeps its changes if it succeeds.
+    /// As [`Self::attempt`], and quarantines a damaged row that the transaction has met.
     fn transact<T>(
         &mut self,
         round: &mut Round<'_>,
         act: impl FnOnce(&mut Transaction<'_>) -> Decided<T>,
+    ) -> Decided<T> {
+        let result = self.attempt(round, act);
+        if let Err(Undone::Damaged(key)) = &result {
+            self.quarantine(round, key)?;
+        }
+        result
+    }
+
+    fn quarantine(&mut self, round: &mut Round<'_>, key: &Bytes) -> Decided {
+        match self.attempt(round, |transaction| transaction.quarantine(key)) {
+            Err(Undone::Damaged(other)) if other != *key => self.quarantine(round, &other),
+            done => done,
+        }
+    }
+
+    /// Runs a transaction, and keeps its changes if it succeeds.
+    fn attempt<T>(
+        &mut self,
+        round: &mut Round<'_>,
+        act: impl FnOnce(&mut Transaction<'_>) -> Decided<T>,
     ) -> Result<T, Undone> {
-        let attempt = self.driver.attempt(|rows| {
+        let attempt = self.driver.attempt(|rows| -> Decided<_> {
             let mut transaction = Transaction::begin(rows, round.now, round.around)?;
             let result = act(&mut transaction)?;
             Ok((result, transaction.finish()))
         });
-        let (result, finished) =
-            attempt.map_err(|stop| stop.map_or(Undone::Panicked, |Missing| Undone::Missing))?;
+        let (result, finished) = attempt.map_err(|stop| stop.unwrap_or(Undone::Panicked))?;
         self.driver.rows.keep();
         self.driver.outbox.has_more |= finished.has_posted;
         Ok(result)
@@ -271,7 +306,8 @@ impl State {
         act: impl FnOnce(&mut Transaction<'_>) -> Decided,
     ) {
         if self.driver.rows.uses < 2 * ROUND_USES {
-            let _ = self.transact(round, |transaction| act(transaction).and(Err::<(), _>(Missing)));
+            let _ = self
+                .attempt(round, |transaction| act(transaction).and(Err::<(), _>(Undone::Missing)));
         }
     }
 }

@@ -38,7 +38,27 @@ pub struct Surroundings<'s> {
     pub clock: SteadyTime,
 }
 
-pub(super) type Decided<T = ()> = Result<T, Missing>;
+/// Why a transaction is undone.
+#[derive(Debug)]
+pub(super) enum Undone {
+    Missing,
+    /// The row with this key cannot be decoded.
+    Damaged(Bytes),
+    /// The panic hook has logged it.
+    Panicked,
+}
+
+impl From<Missing> for Undone {
+    fn from(_: Missing) -> Self {
+        Self::Missing
+    }
+}
+
+pub(super) type Decided<T = ()> = Result<T, Undone>;
+
+pub(super) fn decode<M: Message + Default>(key: &Bytes, row: Bytes) -> Decided<M> {
+    M::decode(row).map_err(|_| Undone::Damaged(key.clone()))
+}
 
 pub(super) struct Transaction<'t> {
     pub(super) rows: &'t mut Rows,
@@ -65,10 +85,8 @@ impl<'t> Transaction<'t> {
         now: &'t mut Now,
         around: &'t Surroundings<'t>,
     ) -> Decided<Self> {
-        let head: Head = rows
-            .get(&Table::Head.row([]))?
-            .and_then(|row| Head::decode(row).ok())
-            .unwrap_or_default();
+        let key = Table::Head.row([]);
+        let head: Head = decode(&key, rows.get(&key)?.unwrap_or_default())?;
         Ok(Self {
             rows,
             now,
@@ -92,11 +110,10 @@ impl<'t> Transaction<'t> {
         self.now.time.0.max(self.head.last_time)
     }
 
-    /// A damaged row counts as missing. It would otherwise stop all events of the namespace.
     pub(super) fn get<M: Message + Default>(&mut self, key: &Bytes) -> Decided<Option<M>> {
         let row = self.rows.get(key)?;
         self.count_bytes(row.as_ref().map_or(0, Bytes::len));
-        Ok(row.and_then(|row| M::decode(row).ok()))
+        row.map(|row| decode(key, row)).transpose()
     }
 
     /// As [`Self::get`] for each key. If rows are missing, one read gets them all.
@@ -195,6 +212,12 @@ impl<'t> Transaction<'t> {
         let key = Table::Counts.row(function_id);
         let mut counts: HeldBack = self.get(&key)?.unwrap_or_default();
         change(&mut counts);
+        // After a quarantine of the row, they have begun again at 0.
+        for count in
+            [&mut counts.waiting, &mut counts.paused, &mut counts.batched, &mut counts.debounced]
+        {
+            *count = (*count).max(0);
+        }
         let since = counts.waiting_since.unwrap_or(self.now.time.to_proto());
         counts.waiting_since = (counts.waiting > 0).then_some(since);
         if counts == HeldBack::default() {

@@ -7,13 +7,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use prost::Message as _;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
 
 use super::keys;
 use super::keys::{Digest, Table};
-use super::transaction::{Decided, PAGE, Transaction, later};
+use super::transaction::{Decided, PAGE, Transaction, decode, later};
 use crate::events::functions::json::{quoted, wrapped};
 use crate::events::functions::{Event, Expression, Known, Variables, Work, json};
 use crate::owned_rows::key::{after, signed_at};
@@ -186,8 +185,8 @@ impl Transaction<'_> {
                 break;
             }
             self.rows.uses += CONDITION_USES;
-            if let Ok(stored) = StoredWait::decode(row)
-                && (stored.wait.since + 1..=until(&stored.wait)).contains(&event.time)
+            let stored: StoredWait = decode(&key, row)?;
+            if (stored.wait.since + 1..=until(&stored.wait)).contains(&event.time)
                 && self.evaluate(|work| Condition::of(&stored.wait).accepts(parsed, work))
             {
                 self.remove_wait(key.clone(), &stored);

@@ -62,6 +62,10 @@ impl Catalog {
         self.limits.get(name)
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.functions.is_empty() && self.rules.is_empty() && self.limits.is_empty()
+    }
+
     pub fn has_limits(&self) -> bool {
         !self.limits.is_empty()
     }

@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::app::react;
 use crate::events::event_bus::keys::{TIMER_ROW_AT, Table};
-use crate::events::event_bus::read::Found;
+use crate::events::event_bus::read::{Found, Read};
 use crate::events::event_bus::search::Search;
 use crate::events::event_bus::{Request, Response, State, Surroundings};
 use crate::events::function_run::answer::Answer;
@@ -70,7 +70,7 @@ pub(super) struct World {
     pub(super) commits: u64,
     runs: BTreeMap<String, Run>,
     work: Vec<Pending>,
-    responses: BTreeMap<u64, Response>,
+    responses: BTreeMap<u64, Result<Response, Rejection>>,
     pub(super) calls: Vec<Call>,
     /// The ids of the workflows that want their permits. The log gets `id(ticket) at seconds` for the first grant of each ticket.
     pub(super) holders: BTreeSet<String>,
@@ -167,6 +167,10 @@ impl World {
     }
 
     pub(super) fn ask(&mut self, request: Request) -> Response {
+        self.try_ask(request).unwrap()
+    }
+
+    pub(super) fn try_ask(&mut self, request: Request) -> Result<Response, Rejection> {
         let ticket = self.bus.submit(request);
         // A bus that is loaded again uses its tickets again.
         while !self.responses.contains_key(&ticket) {
@@ -307,8 +311,7 @@ impl World {
                 None => self.stored.remove(&key),
             };
         }
-        self.responses
-            .extend(advanced.answers.into_iter().map(|(ticket, it)| (ticket, it.unwrap())));
+        self.responses.extend(advanced.answers);
         self.work.extend(advanced.messages.into_iter().map(|it| Pending::Deliver(None, it)));
     }
 
@@ -320,7 +323,7 @@ impl World {
         let answer = match message {
             Message::ToEventBus(requests) => {
                 let ticket = self.bus.submit(Request::OfRun(*requests));
-                while self.responses.remove(&ticket).is_none() {
+                while self.responses.remove(&ticket).transpose().unwrap().is_none() {
                     self.advance_bus();
                 }
                 self.give(&from.unwrap(), Input::MessageAnswered(seq)).unwrap();
@@ -428,10 +431,16 @@ impl World {
     }
 
     pub(super) fn search(&self, search: &Search) -> (Vec<Event>, Option<Timestamp>) {
+        let page = self.read(|found| search.page(found)).unwrap();
+        (page.events, page.next)
+    }
+
+    pub(super) fn read<T>(&self, read: impl Fn(&mut Found<'_>) -> Read<T>) -> Result<T, Rejection> {
         let mut results = Vec::new();
         loop {
-            match search.page(&mut Found::new(&results)) {
-                Ok(page) => return (page.events, page.next),
+            let mut found = Found::new(&results);
+            match read(&mut found) {
+                Ok(answer) => return found.finish().map(|()| answer),
                 Err(query) => results.push(find(&self.stored, &query)),
             }
         }
