@@ -2,7 +2,7 @@
 
 use engine::Namespace;
 use engine::events::event_bus::Request;
-use node::peers::BULK_LEVEL;
+use node::peers::{BULK_LEVEL, SAFEGUARDS_LEVEL};
 use proto::steadfast::api::v1 as own;
 
 use super::ask_bus;
@@ -11,6 +11,10 @@ use crate::{Call, Frontend, WireError, validate};
 fn check(frontend: &Frontend, namespace: &Namespace, function_id: &str) -> Result<(), WireError> {
     frontend.node.check_level(BULK_LEVEL, "paused functions")?;
     match frontend.node.functions.apps.catalogs.of(namespace.id).function(function_id) {
+        // An older node would never move their lines.
+        Some(function) if function.is_singleton() => {
+            frontend.node.check_level(SAFEGUARDS_LEVEL, "paused singletons")
+        }
         Some(_) => Ok(()),
         None => Err(WireError::not_found("No app has registered this function.")),
     }

@@ -26,18 +26,6 @@ fn for_key(key: &str) -> String {
 }
 
 impl Transaction<'_> {
-    pub(super) fn trigger(
-        &mut self,
-        function: &Function,
-        event: &Event,
-        parsed: &Value,
-    ) -> Decided {
-        match self.pause_of(&function.id)? {
-            Some(pause) => self.add_to_backlog(pause, event, parsed),
-            None => self.apply_flow_control(function, event, parsed),
-        }
-    }
-
     pub(super) fn apply_flow_control(
         &mut self,
         function: &Function,

@@ -24,6 +24,8 @@ pub(super) const END_OF_BACKLOG: i64 = i64::MAX;
 /// A transaction begins no further entry of a backlog after so many uses of rows.
 const USES_MAX: usize = 16 * PAGE;
 
+pub(super) const IS_PAUSED: &str = "the function is paused";
+
 /// The expression of the cron that has made an event.
 fn cron_of<'p>(event: &Event, parsed: &'p Value) -> Option<&'p str> {
     parsed["data"]["cron"].as_str().filter(|_| event.name == TIMER)
@@ -44,6 +46,27 @@ impl Transaction<'_> {
     pub(super) fn backlog_begins(&mut self, function_id: &str) -> Decided<i64> {
         let first = self.rows.scan(keys::backlog(function_id).range(), 1)?.pop();
         Ok(first.map_or(END_OF_BACKLOG, |(key, _)| signed_at(&key, keys::FILED_TIME_AT)))
+    }
+
+    /// Whether flow control goes on during a pause. A singleton must cancel its open run in time, so its new runs wait in their lines.
+    fn bypasses_backlog(&mut self, function_id: &str) -> Decided<bool> {
+        let function = self.around.catalog.function(function_id);
+        let cancels = function.and_then(|it| it.singleton.as_ref()).is_some_and(|it| it.cancels);
+        Ok(cancels && self.backlog_begins(function_id)? == END_OF_BACKLOG)
+    }
+
+    pub(super) fn trigger(
+        &mut self,
+        function: &Function,
+        event: &Event,
+        parsed: &Value,
+    ) -> Decided {
+        if let Some(pause) = self.pause_of(&function.id)?
+            && (event.name == TIMER || !self.bypasses_backlog(&function.id)?)
+        {
+            return self.add_to_backlog(pause, event, parsed);
+        }
+        self.apply_flow_control(function, event, parsed)
     }
 
     fn look_for_pauses(&mut self) -> Decided {
@@ -78,12 +101,7 @@ impl Transaction<'_> {
     }
 
     /// As after an outage of the server, only the first of the times that a cron has missed gets a run.
-    pub(super) fn add_to_backlog(
-        &mut self,
-        mut pause: Pause,
-        event: &Event,
-        parsed: &Value,
-    ) -> Decided {
+    fn add_to_backlog(&mut self, mut pause: Pause, event: &Event, parsed: &Value) -> Decided {
         let id = pause.function_id.clone();
         if let Some(cron) = cron_of(event, parsed) {
             if pause.crons.iter().any(|waiting| waiting == cron) {
@@ -95,11 +113,8 @@ impl Transaction<'_> {
             self.save_pause(&pause);
         }
         self.put(keys::backlog(&id).signed(event.time).done(), event);
-        let why = if pause.is_resumed {
-            "earlier events still wait after a pause"
-        } else {
-            "the function is paused"
-        };
+        let why =
+            if pause.is_resumed { "earlier events still wait after a pause" } else { IS_PAUSED };
         self.note_function(&id, event, OutcomeKind::Held, "", why);
         self.change_counts(&id, |counts| counts.paused += 1)
     }
@@ -107,7 +122,7 @@ impl Transaction<'_> {
     /// The timer of a batch or a debounce has fired.
     pub(super) fn held_is_due(&mut self, row: &Bytes) -> Decided {
         let Some(Held { function_id, due, .. }) = self.get(row)? else { return Ok(()) };
-        if self.pause_of(&function_id)?.is_none() {
+        if self.pause_of(&function_id)?.is_none() || self.bypasses_backlog(&function_id)? {
             return self.release_held(row);
         }
         self.put_off(&function_id, due, row);

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::flow::SAME_ID;
 use super::keys::{self, Table};
-use super::pause::END_OF_BACKLOG;
+use super::pause::{END_OF_BACKLOG, IS_PAUSED};
 use super::transaction::{Decided, Transaction, later};
 use crate::events::functions::{Event, Function};
 use crate::owned_rows::key::with_prefix;
@@ -60,15 +60,48 @@ impl Transaction<'_> {
         pending: PendingRun,
         parsed: &Value,
     ) -> Decided {
-        if let Some(row) = self.singleton_row(function, parsed)
+        let row = self.singleton_row(function, parsed);
+        if self.resumed.is_none() && self.pause_of(&function.id)?.is_some() {
+            return self.wait_for_resume(function, row, pending);
+        }
+        if let Some(row) = row
             && self.must_wait(function, &row)?
         {
-            let (function_id, nominal_start) = (function.id.clone(), self.moment);
-            let pending = PendingRun { function_id, nominal_start, ..pending };
-            return self.join_singleton_line(function, &row, pending);
+            let why = "singleton: it waits for the runs of earlier events after a pause";
+            return self.join_singleton_line(function, &row, pending, why);
         }
         let nominal_start = if self.resumed.is_some() { self.moment } else { 0 };
         self.start_pending(function, PendingRun { nominal_start, ..pending }, 0, parsed)
+    }
+
+    /// The new run of a paused singleton cancels the open one now, as without the pause. A run without a key gets a line of its own.
+    fn wait_for_resume(
+        &mut self,
+        function: &Function,
+        row: Option<Bytes>,
+        pending: PendingRun,
+    ) -> Decided {
+        let Some(event) = pending.events.first() else { return Ok(()) };
+        let own_row = || Table::Singletons.row(keys::digest(&[&function.id, "no key", &event.id]));
+        let row = row.unwrap_or_else(own_row);
+        if self.holder(&row)?.is_some_and(|holder| !holder.cancels_itself) {
+            let reason = format!("the event {} has taken its place as a singleton", event.id);
+            self.cancel_holder(function, &row, event, reason)?;
+        }
+        self.join_singleton_line(function, &row, pending, IS_PAUSED)
+    }
+
+    fn cancel_holder(
+        &mut self,
+        function: &Function,
+        row: &Bytes,
+        event: &Event,
+        reason: String,
+    ) -> Decided {
+        let Some(run_id) = self.get::<String>(row)? else { return Ok(()) };
+        self.tell(&run_id, news::Kind::Cancel(Cancel { reason, ..Cancel::default() }));
+        self.note_run(event, &function.id, &run_id, OutcomeKind::Canceled);
+        Ok(())
     }
 
     fn must_wait(&mut self, function: &Function, row: &Bytes) -> Decided<bool> {
@@ -86,7 +119,10 @@ impl Transaction<'_> {
         function: &Function,
         row: &Bytes,
         mut pending: PendingRun,
+        why: &str,
     ) -> Decided {
+        pending.function_id.clone_from(&function.id);
+        pending.nominal_start = self.moment;
         let (line, cancels) = (in_table(Table::SingletonLines, row), !skips(function));
         // Such a singleton starts each run, so a duplicate must not join the line and cancel it.
         if cancels && std::mem::take(&mut pending.counts_id) {
@@ -99,7 +135,6 @@ impl Transaction<'_> {
         self.pin_for_line(pin_of(&pending, &key));
         self.put(key, &pending);
         self.set_timer(self.time(), &line);
-        let why = "singleton: it waits for the runs of earlier events after a pause";
         for event in &pending.events {
             self.note_function(&pending.function_id, event, OutcomeKind::Held, "", why);
         }
@@ -193,10 +228,9 @@ impl Transaction<'_> {
             }
             return Ok(false);
         }
-        if let Some((other, event)) = holder.zip(start.events.first()) {
+        if let Some(event) = start.events.first().filter(|_| holder.is_some()) {
             let reason = format!("the run {run_id} has taken its place as a singleton");
-            self.tell(&other, news::Kind::Cancel(Cancel { reason, ..Cancel::default() }));
-            self.note_run(event, &function.id, &other, OutcomeKind::Canceled);
+            self.cancel_holder(function, row, event, reason)?;
         }
         self.put(row.clone(), &run_id.to_owned());
         Ok(true)

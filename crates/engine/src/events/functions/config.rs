@@ -214,6 +214,10 @@ fn option<T, U>(
 }
 
 impl Function {
+    pub fn is_singleton(&self) -> bool {
+        self.singleton.is_some()
+    }
+
     fn new(app: &str, mut it: Registered) -> Result<Self, String> {
         if !(1..=NAME_MAX).contains(&it.id.len()) {
             return Err(format!("it needs an id of at most {NAME_MAX} bytes"));

@@ -222,13 +222,27 @@ fn the_line_of_a_singleton_waits_for_a_second_pause_and_for_a_rerun() {
     });
 }
 
+#[test]
+fn an_event_during_the_pause_cancels_the_open_run_of_its_singleton() {
+    story(&singleton("cancel"), |world| {
+        world.send("f", 0, "x");
+        pause(world);
+        world.send("f", 1, "x");
+        world.send("f", 2, "");
+        world.until(100);
+        assert_eq!(world.statuses("f"), [Canceled]);
+        resume(world);
+        world.until(5 * DAY);
+        assert_eq!(world.statuses("f"), [Canceled, Completed, Completed]);
+        world.is_clean();
+    });
+}
+
 /// The events of the runs that have completed, with the events that their waits have got.
 fn work_done(function: &Value, seed: u64, has_pause: bool) -> Vec<String> {
     const EVENTS: usize = 14;
     let (mut world, mut random) = (World::new(function, seed), Random(seed));
-    // An event that waits does not cancel a run from before the pause.
-    let latest = if function["singleton"]["mode"] == "cancel" { 1 } else { EVENTS / 2 };
-    let (paused_before, mut time) = (random.below(latest), 0);
+    let (paused_before, mut time) = (random.below(EVENTS / 2), 0);
     for n in 0..EVENTS {
         // No span in the functions is a multiple of 100 seconds, so the order of two moments is always clear.
         time += [100, 100, 100, 200, 500, 50_000][random.below(6)];
@@ -268,6 +282,9 @@ fn the_same_work_runs_with_a_pause_and_without() {
         json!({"debounce": {"period": "117s", "key": key}}),
         json!({"singleton": {"mode": "skip", "key": key}}),
         json!({"singleton": {"mode": "cancel", "key": key}}),
+        json!({"singleton": {"mode": "cancel", "key": "1"}, "debounce": {"period": "17s"}}),
+        json!({"singleton": {"mode": "cancel", "key": "1"}, "idempotency": key}),
+        json!({"singleton": {"mode": "cancel", "key": "event.data.missing"}}),
         json!({"singleton": {"mode": "skip", "key": "1"}, "debounce": {"period": "17s"}}),
     ];
     let programs =
