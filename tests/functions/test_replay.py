@@ -4,6 +4,8 @@ import json
 import uuid
 
 import pytest
+from client import eventually
+from shop import PATIENCE
 from test_bulk_actions import ended, preview, runs, start
 from troubled_shop import open_troubled
 
@@ -60,6 +62,17 @@ def test_an_invoked_run_is_left_to_the_replay_of_its_parent(shop, fixed):
     runs(shop, "bank-checkout", "COMPLETED", 1)
     assert replay(shop, CHARGES) == (0, 2)
     runs(shop, "bank-charge", "COMPLETED", 1)
+
+
+def test_failures_need_no_attention_after_their_replay(shop, fixed):
+    def failing():
+        return {problem.get("functionId") for problem in shop.api("problems").get("problems", [])}
+
+    shop.send("bank-checkout", fixed=str(fixed))
+    eventually(lambda: failing() == {"bank-checkout", "bank-charge"}, PATIENCE)
+    fixed.touch()
+    replay(shop, ALL)
+    eventually(lambda: not failing(), PATIENCE)
 
 
 def test_an_invoked_run_is_replayed_if_its_parent_has_caught_the_error(shop, fixed):

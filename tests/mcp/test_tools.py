@@ -136,6 +136,7 @@ def test_a_failed_function_run_is_found_read_and_run_again(shop, agent):
 
     shop.mend(order)
     again = agent("retry", id=run, from_step="check")["id"]
+    assert again in agent.error("retry", id=run)
     until(agent, "completed", id=again)
     assert agent("read_run", id=again, part="steps")["steps"][0]["is_kept"]
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engine::Namespace;
 use engine::events::event_bus::read;
-use engine::events::function_run::listed::{STUCK_REASONS, problem_name};
+use engine::events::function_run::listed::{self, STUCK_REASONS, problem_name};
 use engine::execution::Kind;
 use engine::explain::{Surroundings, function};
 use engine::search::search_attributes::PROBLEM;
@@ -24,6 +24,9 @@ use crate::WireError;
 
 /// A line is listed when it has lasted so long.
 const LINE_LISTED_AFTER: Duration = Duration::from_secs(5);
+
+/// A failure of more runs than these pages have stays listed after their replay.
+const REPLAYED_PAGES: [usize; 3] = [10, 990, 4000];
 
 pub(crate) fn has_problem(reasons: &[Reason]) -> Filter {
     let column = Column::Attribute(PROBLEM.into(), SearchAttributeType::Keyword);
@@ -120,6 +123,31 @@ impl Around<'_> {
             None => held_back?,
         }
         Ok(problems)
+    }
+
+    /// Whether later runs have taken over the work of all runs that match a filter.
+    pub(super) async fn are_replayed(self, filter: &Filter) -> Result<bool, WireError> {
+        let (node, mut after) = (&self.frontend.node, None::<Vec<u8>>);
+        for size in REPLAYED_PAGES {
+            let page =
+                node.store.list(self.namespace.id, filter, &[], after.as_deref(), size).await?;
+            let runs = Vec::from_iter(page.rows.iter().map(|(key, row)| own::FunctionRun {
+                id: key.id.to_string(),
+                function_id: row.workflow_type.to_string(),
+                event_id: listed::Listed::of_memo(&row.memo).unwrap_or_default().event_id,
+                ..own::FunctionRun::default()
+            }));
+            let lineages =
+                node.shards.read_bus(self.namespace, |found| read::lineages(&runs, found)).await?;
+            let are_replayed = runs.iter().zip(lineages).all(|(run, lineage)| {
+                lineage.is_some_and(|lineage| lineage.successor_of(&run.id).is_some())
+            });
+            if !are_replayed || page.next.is_none() {
+                return Ok(are_replayed);
+            }
+            after = page.next;
+        }
+        Ok(false)
     }
 
     async fn damaged_rows(self) -> Result<Option<Listed>, WireError> {

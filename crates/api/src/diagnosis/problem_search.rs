@@ -237,9 +237,7 @@ impl Around<'_> {
         max: usize,
         schedules: &BTreeSet<String>,
     ) -> Result<Problems, WireError> {
-        let new_failures = |status| {
-            self.new_failures(status, ended(status), server.now, max, problem::new_failure)
-        };
+        let new_failures = |status| self.new_failures(status, ended(status), server.now, max, kind);
         match kind {
             ProblemKind::Stuck => self.stuck(server, max).await,
             ProblemKind::Failed => new_failures(WorkflowExecutionStatus::Failed).await,
@@ -254,8 +252,7 @@ impl Around<'_> {
             ProblemKind::FailedFunctions => {
                 let status = WorkflowExecutionStatus::Failed;
                 let ended = Filter::And(vec![kind_is(Kind::FunctionRun), ended(status)]);
-                let say = problem::new_function_failure;
-                let mut found = self.new_failures(status, ended, server.now, max, say).await?;
+                let mut found = self.new_failures(status, ended, server.now, max, kind).await?;
                 for Listed { workflow_type, problem } in &mut found.listed {
                     // The problems for too many errors speak of workflows.
                     if problem.function_id.is_empty() {
@@ -324,7 +321,7 @@ impl Around<'_> {
         ended: Filter,
         now: Timestamp,
         max: usize,
-        say: fn(&Group, (WorkflowExecution, Timestamp)) -> Problem,
+        kind: ProblemKind,
     ) -> Result<Problems, WireError> {
         let recent = Filter::And(vec![ended.clone(), closed_recently(status, now)]);
         let (groups, mut problems) = self.groups(recent).await?;
@@ -333,9 +330,15 @@ impl Around<'_> {
                 problems.is_complete = false;
                 break;
             }
-            let first = self.first(counted.filter(ended.clone()), Column::CloseTime).await?;
-            if let Some(first) = first.filter(|(_, at)| *at >= now.before(RECENT_FOR)) {
-                problems.push(&counted.group, say(&counted.group, first));
+            let (group, filter) = (&counted.group, counted.filter(ended.clone()));
+            let first = self.first(filter.clone(), Column::CloseTime).await?;
+            let Some(first) = first.filter(|(_, at)| *at >= now.before(RECENT_FOR)) else {
+                continue;
+            };
+            if kind != ProblemKind::FailedFunctions {
+                problems.push(group, problem::new_failure(group, first));
+            } else if !self.are_replayed(&filter).await? {
+                problems.push(group, problem::new_function_failure(group, first));
             }
         }
         Ok(problems)

@@ -16,6 +16,7 @@ use crate::{Call, Frontend, WireError};
 
 /// A function may invoke itself without an end.
 const DEPTH_MAX: usize = 16;
+const WAIT: &str = "Wait for its end";
 
 pub(crate) async fn handle(
     Call { frontend, request, namespace, .. }: Call<own::RerunFunctionRequest>,
@@ -33,16 +34,14 @@ pub(crate) async fn handle(
     if frontend.node.functions.apps.catalogs.of(namespace.id).function(&run.function_id).is_none() {
         return Err(WireError::failed_precondition("The app no longer has this function."));
     }
-    let made_up = match request.only_if_latest {
-        true => made_up(&frontend, &namespace, &run).await?,
-        false => Vec::new(),
-    };
+    let invocations = Vec::from_iter(failed_invocations(&run));
     let mut rerun = Box::new(Rerun::new(run, &request.from_step, request.request_id)?);
     rerun.only_if_latest = request.only_if_latest;
-    for (step, completed) in made_up {
-        rerun.keep_invocation(&step, completed)?;
-    }
+    follow_invocations(&frontend, &namespace, invocations, &mut rerun).await?;
     let mut response = ask_bus(&frontend, &namespace, Request::Rerun(rerun)).await?;
+    if let Some(id) = response.invoked_rerun {
+        return Err(refusal(&id, WAIT));
+    }
     if let Some(later) = response.later_run {
         let text = format!("The later run {later} has got the same events.");
         return Err(WireError::new(Code::AlreadyExists, text));
@@ -59,36 +58,40 @@ fn failed_invocations(run: &FunctionRun) -> impl Iterator<Item = FunctionStep> {
     run.steps.iter().filter(|step| step.kind() == StepKind::Invoke && step.has_failed).cloned()
 }
 
-/// The failed invocations of a run, each with the rerun that has completed since.
+/// Tells a replay what has become of the failed invocations of its run: it takes over the result of a rerun, or supersedes the failure.
 ///
 /// # Errors
-/// FAILED_PRECONDITION if a replay of the run would repeat a rerun whose result it cannot take over.
-async fn made_up(
+/// FAILED_PRECONDITION if the replay would repeat a rerun whose result it cannot take over.
+async fn follow_invocations(
     frontend: &Arc<Frontend>,
     namespace: &Arc<Namespace>,
-    run: &FunctionRun,
-) -> Result<Vec<(FunctionStep, FunctionRun)>, WireError> {
-    let (mut steps, mut made_up) = (Vec::from_iter(failed_invocations(run)), Vec::new());
+    mut steps: Vec<FunctionStep>,
+    rerun: &mut Rerun,
+) -> Result<(), WireError> {
+    steps.retain(|step| !rerun.keeps(step));
     for depth in 0..DEPTH_MAX {
         for step in std::mem::take(&mut steps) {
             let Some(latest) = latest_run(frontend, namespace, &step).await? else { continue };
             match latest.status() {
-                Status::Failed | Status::Canceled => steps.extend(failed_invocations(&latest)),
-                Status::Completed if depth == 0 => made_up.push((step, latest)),
-                Status::Completed => {
-                    return Err(refusal(&latest, "Replay the runs in between first"));
+                Status::Failed | Status::Canceled => {
+                    rerun.supersede(&step, &latest);
+                    steps.extend(failed_invocations(&latest));
                 }
-                _ => return Err(refusal(&latest, "Wait for its end")),
+                _ if !rerun.only_if_latest => {}
+                Status::Completed if depth == 0 => rerun.keep_invocation(&step, latest)?,
+                Status::Completed => {
+                    return Err(refusal(&latest.id, "Replay the runs in between first"));
+                }
+                _ => return Err(refusal(&latest.id, WAIT)),
             }
         }
     }
-    Ok(made_up)
+    Ok(())
 }
 
-fn refusal(rerun: &FunctionRun, remedy: &str) -> WireError {
+fn refusal(rerun: &str, remedy: &str) -> WireError {
     WireError::failed_precondition(format!(
-        "It would invoke the work of the run {} again. {remedy}, or force the replay.",
-        rerun.id
+        "It would invoke the work of the run {rerun} again. {remedy}, or force the replay."
     ))
 }
 
@@ -101,7 +104,12 @@ async fn latest_run(
     let (function_id, event_id) = (step.target.clone(), step.event_id.clone());
     let invoked = [FunctionRun { function_id, event_id, ..FunctionRun::default() }];
     let found = frontend.node.shards.read_bus(namespace, |found| read::lineages(&invoked, found));
-    let rerun = found.await?.pop().flatten().map(|lineage| lineage.latest);
+    let rerun = found
+        .await?
+        .pop()
+        .flatten()
+        .filter(|it| it.latest != it.first)
+        .map(|lineage| lineage.latest);
     match described(frontend, namespace, rerun.as_ref().unwrap_or(&step.source_id)).await {
         // A rerun is newer than the parent, so it has not expired. Its start is on its way.
         Err(error) if error.code == Code::NotFound => {

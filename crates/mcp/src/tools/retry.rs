@@ -100,7 +100,8 @@ async fn rerun(call: &Call, target: Target) -> Answer {
         namespace: call.namespace(),
         function_run_id: target.id,
         from_step: call.text("from_step"),
-        only_if_latest: false,
+        // An agent that repeats its call must not double the work.
+        only_if_latest: true,
         request_id: request_id(),
     };
     let new = Target::new(WorkKind::FunctionRun, &call.ask(request).await?.function_run_id);

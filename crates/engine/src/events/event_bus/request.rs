@@ -45,6 +45,8 @@ pub struct Response {
     pub cancellation: Option<Cancellation>,
     /// The run because of which a rerun was not started.
     pub later_run: Option<String>,
+    /// The same, if that run repeats an invocation.
+    pub invoked_rerun: Option<String>,
 }
 
 /// What a part has come to.
@@ -86,6 +88,7 @@ impl Transaction<'_> {
             Request::Rerun(asked) => match self.rerun(asked)? {
                 Outcome::Started(id) => response.ids.push(id),
                 Outcome::NotLatest(id) => response.later_run = Some(id),
+                Outcome::Overtaken(id) => response.invoked_rerun = Some(id),
                 Outcome::Refused => {}
             },
             Request::Pause { function_id, reason } => self.pause(function_id, reason)?,

@@ -35,6 +35,15 @@ pub struct Rerun {
     request_id: String,
     /// With it, nothing starts if a later run has got the same events.
     pub only_if_latest: bool,
+    /// The lineages of the failed runs that it invokes again, as the caller has seen them, each with its key.
+    superseded: Vec<(Bytes, Lineage)>,
+}
+
+impl Lineage {
+    /// The run that has taken over the work of this one.
+    pub fn successor_of(&self, run_id: &str) -> Option<&String> {
+        [&self.superseded_by, &self.latest].into_iter().find(|id| !id.is_empty() && *id != run_id)
+    }
 }
 
 pub(super) enum Outcome {
@@ -42,6 +51,8 @@ pub(super) enum Outcome {
     Started(String),
     /// With the id of the latest run of the lineage.
     NotLatest(String),
+    /// With the id of a rerun that has begun in one of the lineages that it would supersede.
+    Overtaken(String),
     /// A singleton prevents it, or the function is gone.
     Refused,
 }
@@ -68,10 +79,25 @@ impl Rerun {
             kept,
             request_id,
             only_if_latest: false,
+            superseded: Vec::new(),
         })
     }
 
-    /// Gives a step that has invoked a function the result of this run, unless the step keeps its own.
+    pub fn keeps(&self, step: &FunctionStep) -> bool {
+        self.kept.iter().any(|kept| kept.id == step.id)
+    }
+
+    /// Notes that the new run, or a descendant, repeats the invocation of this step. `latest` is the last run that has failed at it.
+    pub fn supersede(&mut self, step: &FunctionStep, latest: &FunctionRun) {
+        let seen = Lineage {
+            first: step.source_id.clone(),
+            latest: latest.id.clone(),
+            ..Lineage::default()
+        };
+        self.superseded.push((keys::lineage(&latest.function_id, &latest.event_id), seen));
+    }
+
+    /// Gives a step that has invoked a function the result of this run.
     ///
     /// # Errors
     /// The results are too large.
@@ -80,10 +106,8 @@ impl Rerun {
         step: &FunctionStep,
         run: FunctionRun,
     ) -> Result<(), Rejection> {
-        if self.kept.iter().all(|kept| kept.id != step.id) {
-            let result = wrapped("data", run.output_json.as_bytes()).into();
-            self.kept.push(KeptStep { result, has_failed: false, source_id: run.id, ..keep(step) });
-        }
+        let result = wrapped("data", run.output_json.as_bytes()).into();
+        self.kept.push(KeptStep { result, has_failed: false, source_id: run.id, ..keep(step) });
         check_size(&self.kept)
     }
 }
@@ -160,19 +184,44 @@ impl Transaction<'_> {
             return Ok(Outcome::Started(run_id));
         }
         let new = || Lineage { first: of.clone(), latest: of.clone(), ..Lineage::default() };
-        let Lineage { first, latest, .. } = lineage?.unwrap_or_else(new);
-        if asked.only_if_latest && latest != *of {
-            return Ok(Outcome::NotLatest(latest));
+        let lineage = lineage?.unwrap_or_else(new);
+        if let Some(successor) = lineage.successor_of(of).filter(|_| asked.only_if_latest) {
+            return Ok(Outcome::NotLatest(successor.clone()));
+        }
+        if let Some(other) = self.overtaken_by(asked)?.filter(|_| asked.only_if_latest) {
+            return Ok(Outcome::Overtaken(other));
         }
         let Some(run_id) = self.start_rerun(asked)? else { return Ok(Outcome::Refused) };
-        let time = self.time();
-        self.set_timer(later(self.expires(time), LINEAGE_MARGIN), &row);
-        self.put(row, &Lineage { first, latest: run_id.clone(), previous: latest, time });
+        let (Lineage { first, latest: previous, .. }, time) = (lineage, self.time());
+        self.save_lineage(
+            row,
+            &Lineage { first, latest: run_id.clone(), previous, time, ..Lineage::default() },
+        );
+        for (row, seen) in &asked.superseded {
+            let lineage = self.get(row)?.unwrap_or_else(|| Lineage { time, ..seen.clone() });
+            self.save_lineage(row.clone(), &Lineage { superseded_by: run_id.clone(), ..lineage });
+        }
         if let Some(row) = request {
             self.set_timer(later(time, REQUEST_ID_TIME), &row);
             self.put(row, &run_id);
         }
         Ok(Outcome::Started(run_id))
+    }
+
+    fn overtaken_by(&mut self, asked: &Rerun) -> Decided<Option<String>> {
+        let stored =
+            Vec::from_iter(asked.superseded.iter().map(|(row, _)| self.get::<Lineage>(row)));
+        for (stored, (_, seen)) in stored.into_iter().zip(&asked.superseded) {
+            if let Some(changed) = stored?.filter(|stored| stored.latest != seen.latest) {
+                return Ok(Some(changed.latest));
+            }
+        }
+        Ok(None)
+    }
+
+    fn save_lineage(&mut self, row: Bytes, lineage: &Lineage) {
+        self.set_timer(later(self.expires(lineage.time), LINEAGE_MARGIN), &row);
+        self.put(row, lineage);
     }
 
     /// The timer of a lineage has fired. There may have been another rerun since, or the retention may have grown.

@@ -187,10 +187,9 @@ impl State {
                 transaction.serve(&task.request, task.done, task.since)
             }) {
                 Ok(Progress::LookedUpTo(since)) => task.since = since,
-                Ok(Progress::Done(Response { ids, cancellation, later_run })) => {
-                    task.response.ids.extend(ids);
-                    task.response.cancellation = cancellation;
-                    task.response.later_run = later_run;
+                Ok(Progress::Done(mut response)) => {
+                    task.response.ids.append(&mut response.ids);
+                    task.response = Response { ids: task.response.ids, ..response };
                     // For each part, because the shard takes the audit entry only in a round that writes.
                     round.advanced.writers.push(task.ticket);
                     (task.done, task.since) = (task.done + 1, 0);

@@ -65,6 +65,30 @@ fn a_replay_takes_only_the_latest_run_of_a_lineage_for_as_long_as_the_others_exi
 }
 
 #[test]
+fn of_two_replays_that_race_for_a_parent_and_its_child_only_the_first_starts() {
+    let invoke =
+        json!({"id": "i", "op": "InvokeFunction", "opts": {"function_id": "f", "payload": {}}});
+    let functions = json!([{"id": "f", "program": [{"id": "a", "fails": 99}]}, {"id": "parent", "program": [invoke]}]);
+    for order in [[0, 1], [1, 0]] {
+        story(&functions, |world| {
+            world.send("parent", 0, "");
+            world.until(3600);
+            let [parent, child] = ["parent", "f"].map(|id| world.runs(id).remove(0));
+            let mut replays =
+                [&parent, &child].map(|run| Rerun::new(run.clone(), "", String::new()).unwrap());
+            replays[0].supersede(&parent.steps[0], &child);
+            let started = order.map(|index| {
+                replays[index].only_if_latest = true;
+                world.ask(Request::Rerun(Box::new(replays[index].clone()))).ids.len()
+            });
+            world.until(40 * DAY);
+            assert_eq!((started, world.runs("f").len()), ([1, 0], 2));
+            world.is_clean();
+        });
+    }
+}
+
+#[test]
 fn a_run_is_stuck_while_its_step_keeps_failing_and_so_is_the_run_that_has_invoked_it() {
     let invoke =
         json!({"id": "i", "op": "InvokeFunction", "opts": {"function_id": "f", "payload": {}}});
