@@ -184,8 +184,9 @@ impl Scenarios {
     async fn work_on(&self, subject: Subject) {
         match subject {
             Subject::Jobs => self.jobs.work().await,
-            // The server calls the app, and the owners of streams have no workers.
-            Subject::Functions | Subject::Streams => {}
+            Subject::Functions => self.functions.work().await,
+            // The owners of streams have no workers.
+            Subject::Streams => {}
             Subject::Limits => self.limits.work().await,
             Subject::Payloads => self.payloads.work().await,
         }

@@ -6,7 +6,7 @@ use proto::steadfast::api::v1::{
 };
 use serde_json::{Value, json};
 
-use super::plan::{DEBOUNCED, Plan, RATE_LIMITED, REPLY, SINGLETON_SKIP};
+use super::plan::{BRIEFLY_LIMITED, DEBOUNCED, Plan, RATE_LIMITED, REPLY, SINGLETON_SKIP};
 use crate::scenarios::world::{Caller, Millis, NAMESPACE};
 
 /// No two clocks of a cluster differ by more.
@@ -40,7 +40,8 @@ fn request(events: impl Iterator<Item = Value>) -> SendEventsRequest {
 pub(super) async fn send(caller: &Caller, name: &str, plans: &[Plan]) -> Option<Vec<String>> {
     let about = &plans.first()?.mark;
     // A repeat of these could end a second wait, or get the run that flow control has denied the first event.
-    let repeat_has_effect = [REPLY, SINGLETON_SKIP, DEBOUNCED, RATE_LIMITED].contains(&name);
+    let repeat_has_effect =
+        [REPLY, SINGLETON_SKIP, DEBOUNCED, RATE_LIMITED, BRIEFLY_LIMITED].contains(&name);
     let request = match caller.percent(50) && !repeat_has_effect {
         true => with_ids(name, plans),
         // As the SDKs repeat a request. The ids of the events count up from the last of these ten bytes.

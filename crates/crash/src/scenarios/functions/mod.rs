@@ -1,10 +1,11 @@
 //! Scenarios with events and functions.
 //!
-//! - [`plan`]: the functions. [`app`]: runs them. [`events`]: starts them.
+//! - [`plan`]: the functions. [`app`]: runs them. [`events`]: starts them. [`operator`]: pauses and replays them.
 //! - [`verify`]: the checks of all runs. [`rules`]: events for workflows.
 
 mod app;
 mod events;
+mod operator;
 mod plan;
 mod rules;
 mod verify;
@@ -56,9 +57,13 @@ impl Functions {
         self.rules.prepare().await
     }
 
+    pub(super) async fn work(&self) {
+        operator::resume(&self.caller).await;
+    }
+
     pub(super) async fn play(&self, mark: &str) -> Option<()> {
         let key = self.caller.one_of(&LIMITED_KEYS);
-        match self.caller.below(20) {
+        match self.caller.below(23) {
             0..4 => {
                 self.run(PLAIN, &[Plan::random(&self.caller, mark, key, 2)], &[COMPLETED]).await
             }
@@ -76,6 +81,9 @@ impl Functions {
                 self.run(PLAIN, &[Plan::new(mark, key, vec![Step::Ask, LONG_WAIT])], &[COMPLETED])
                     .await
             }
+            18 => self.replayed(mark).await,
+            19 => self.pause_within_period(mark).await,
+            20 => self.backlog_of_singleton(mark).await,
             _ => self.rules.play(mark).await,
         }
     }
@@ -166,7 +174,7 @@ impl Functions {
     async fn canceled(&self, mark: &str, key: &str) -> Option<()> {
         let caller = &self.caller;
         let plans = [Plan::new(mark, key, vec![SHORT_STEP, Step::Parallel(3), LONG_WAIT])];
-        let ids = events::send(caller, LIMITED, &plans).await?;
+        let ids = self.trigger(LIMITED, &plans).await?;
         caller.sleep(caller.one_of(&[0, 50, 200, 600])).await;
         if caller.percent(50) {
             events::send(caller, CANCEL, &plans).await?;
@@ -214,9 +222,12 @@ impl Functions {
     /// While the first run waits, the second event is dropped. After its end, the key is free again.
     async fn singleton_that_skips(&self, mark: &str) -> Option<()> {
         let first = [Plan::new(mark, mark, vec![LONG_WAIT])];
-        let ids = events::send(&self.caller, SINGLETON_SKIP, &first).await?;
-        self.run(SINGLETON_SKIP, &series(mark, 1), &[DROPPED]).await?;
+        let ids = self.trigger(SINGLETON_SKIP, &first).await?;
+        let second = series(mark, 1);
+        let second_ids = self.trigger(SINGLETON_SKIP, &second).await?;
+        // After a pause, the second event waits for the end of the first run.
         events::send(&self.caller, REPLY, &first).await?;
+        self.expect(&second, &second_ids, &[DROPPED]).await?;
         self.expect(&first, &ids, &[COMPLETED]).await?;
         self.caller.count("singletons");
         // The run tells the bus of its end a moment later.
@@ -233,11 +244,54 @@ impl Functions {
 
     async fn singleton_that_cancels(&self, mark: &str) -> Option<()> {
         let first = [Plan::new(mark, mark, vec![SHORT_STEP, LONG_WAIT])];
-        let ids = events::send(&self.caller, SINGLETON_CANCEL, &first).await?;
+        let ids = self.trigger(SINGLETON_CANCEL, &first).await?;
         self.caller.sleep(self.caller.one_of(&[0, 100, 500])).await;
         self.run(SINGLETON_CANCEL, &series(mark, 1), &[COMPLETED]).await?;
         self.caller.count("singletons");
         self.expect(&first, &ids, &[CANCELED]).await
+    }
+
+    async fn replayed(&self, mark: &str) -> Option<()> {
+        let (event_id, run_id) = self.start_owner(mark).await?;
+        self.end_owner(mark, &event_id, &run_id).await?;
+        let request = api::CancelFunctionRunRequest {
+            namespace: NAMESPACE.to_owned(),
+            function_run_id: operator::replay_twice(&self.caller, mark, &run_id).await?,
+            ..Default::default()
+        };
+        self.cancel(mark, &request).await
+    }
+
+    async fn pause_within_period(&self, mark: &str) -> Option<()> {
+        let (caller, plans) = (&self.caller, series(mark, 2));
+        let mut ids = events::send(caller, BRIEFLY_LIMITED, &plans[..1]).await?;
+        operator::pause(caller, BRIEFLY_LIMITED).await?;
+        caller.sleep(caller.one_of(&[0, 0, BRIEF_PERIOD])).await;
+        ids.extend(events::send(caller, BRIEFLY_LIMITED, &plans[1..]).await?);
+        self.expect(&plans, &ids, &[COMPLETED]).await?;
+        operator::check_period(caller, mark, &ids, self.learn_fate(&plans[1], &ids[1]).await?).await
+    }
+
+    async fn backlog_of_singleton(&self, mark: &str) -> Option<()> {
+        let (caller, plans) = (&self.caller, series(mark, 2));
+        operator::pause(caller, SINGLETON_SKIP).await?;
+        let mut ids = events::send(caller, SINGLETON_SKIP, &plans[..1]).await?;
+        caller.sleep(800).await;
+        ids.extend(events::send(caller, SINGLETON_SKIP, &plans[1..]).await?);
+        let have_both_waited = operator::is_held(caller, &ids[0]).await?;
+        self.expect(&plans, &ids, &[COMPLETED]).await?;
+        if self.learn_fate(&plans[1], &ids[1]).await? == DROPPED && have_both_waited {
+            operator::check_skip(caller, mark, &ids).await?;
+        }
+        Some(())
+    }
+
+    /// Sends the events of a function, which the operator may pause first.
+    async fn trigger(&self, name: &str, plans: &[Plan]) -> Option<Vec<String>> {
+        if self.caller.percent(15) {
+            operator::pause(&self.caller, name).await?;
+        }
+        events::send(&self.caller, name, plans).await
     }
 
     /// Each run sends the event of the next one.
@@ -252,14 +306,14 @@ impl Functions {
     async fn in_turn(&self, name: &str, mark: &str, fates: &[Fate]) -> Option<()> {
         let (plans, mut ids) = (series(mark, fates.len()), Vec::new());
         for plan in &plans {
-            ids.extend(events::send(&self.caller, name, slice::from_ref(plan)).await?);
+            ids.extend(self.trigger(name, slice::from_ref(plan)).await?);
         }
         self.expect(&plans, &ids, fates).await
     }
 
     /// Sends events in one request.
     async fn run(&self, name: &str, plans: &[Plan], fates: &[Fate]) -> Option<()> {
-        let ids = events::send(&self.caller, name, plans).await?;
+        let ids = self.trigger(name, plans).await?;
         self.expect(plans, &ids, fates).await
     }
 

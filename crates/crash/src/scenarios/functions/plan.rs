@@ -11,6 +11,7 @@ pub(super) const PLAIN: &str = "plain";
 pub(super) const LIMITED: &str = "limited";
 pub(super) const THROTTLED: &str = "throttled";
 pub(super) const RATE_LIMITED: &str = "rate-limited";
+pub(super) const BRIEFLY_LIMITED: &str = "briefly-limited";
 pub(super) const DEBOUNCED: &str = "debounced";
 pub(super) const BATCHED: &str = "batched";
 pub(super) const IDEMPOTENT: &str = "idempotent";
@@ -26,6 +27,8 @@ pub(super) const SAME_MARK: &str = "async.data.mark == event.data.mark";
 pub(super) const CONCURRENCY: usize = 2;
 pub(super) const LIMITED_KEYS: [&str; 2] = ["key-a", "key-b"];
 pub(super) const THROTTLE_PAUSE: Millis = 1_000;
+/// Of the rate limit of [`BRIEFLY_LIMITED`].
+pub(super) const BRIEF_PERIOD: Millis = 1_000;
 pub(super) const BATCH_MAX: usize = 3;
 
 /// The data of an event.
@@ -127,6 +130,10 @@ pub(super) fn registration(url: &str) -> String {
             json!({ "throttle": { "key": key, "limit": 1, "period": format!("{THROTTLE_PAUSE}ms") } }),
         ),
         (RATE_LIMITED, json!({ "rateLimit": { "key": key, "limit": 1, "period": "24h" } })),
+        (
+            BRIEFLY_LIMITED,
+            json!({ "rateLimit": { "key": key, "limit": 1, "period": format!("{BRIEF_PERIOD}ms") } }),
+        ),
         (DEBOUNCED, json!({ "debounce": { "key": key, "period": "1s" } })),
         (BATCHED, json!({ "batchEvents": { "key": key, "maxSize": BATCH_MAX, "timeout": "1s" } })),
         (IDEMPOTENT, json!({ "idempotency": key })),

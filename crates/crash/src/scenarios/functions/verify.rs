@@ -1,6 +1,6 @@
 //! Compares the runs that the server has at the end with what clients and the app have seen.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proto::steadfast::api::v1::{FunctionRun, FunctionRunStatus};
 use serde_json::Value;
@@ -20,7 +20,12 @@ pub(super) fn check(
 ) {
     let mut found = BTreeMap::<String, Vec<Fate>>::new();
     let mut held = Vec::new();
+    let mut replayed = BTreeSet::new();
     for run in runs {
+        if !run.rerun_of.is_empty() {
+            caller.check(replayed.insert(&run.rerun_of), &run.rerun_of, "it was replayed twice");
+            continue;
+        }
         let events: Vec<Event> = serde_json::from_str(&run.events_json).unwrap_or_default();
         let plans = Vec::from_iter(events.into_iter().map(|event| event.data));
         for plan in &plans {
