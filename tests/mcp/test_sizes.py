@@ -4,6 +4,7 @@ import pytest
 from agent import Agent, inner
 from client import payloads
 from commands import activity, complete
+from http_api import request
 from own_server import started
 from scene import Scene
 
@@ -12,6 +13,16 @@ from scene import Scene
 def server():
     with started(["limit.blobSize.error=30000000"]) as server:
         yield server
+
+
+def test_a_batch_gets_an_answer_for_each_of_its_requests(server):
+    def post(batch):
+        return request("POST", "/mcp", batch, {"Content-Type": "application/json"}, address=server.http_address)
+
+    ask, tell = {"jsonrpc": "2.0", "method": "tools/list"}, {"jsonrpc": "2.0", "method": "notifications/initialized"}
+    answers = post([{**ask, "id": 1}, tell, 7, {**ask, "id": 2}]).json
+    assert [(it.get("id"), "result" in it) for it in answers] == [(1, True), (None, False), (2, True)]
+    assert [post(batch).status for batch in ([tell], [tell] * 101)] == [202, 400]
 
 
 def test_a_large_result_is_read_in_parts(server):

@@ -2,18 +2,21 @@
 
 use std::sync::Arc;
 
-use ::mcp::{Api, BoxFuture, CLIENT_NAME, Failure, Service, Writes};
+use ::mcp::{Api, BoxFuture, CLIENT_NAME, Failure, REQUEST_MAX, Service, Writes};
 use api::{Caller, Frontend, Metadata, STEADFAST_SERVICE};
-use axum::body::Body;
-use axum::http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
-use axum::http::{HeaderMap, HeaderValue, Request};
-use axum::response::Response;
+use axum::body::{Body, to_bytes};
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, Request, StatusCode};
+use axum::response::{IntoResponse as _, Response};
 use axum::routing::any;
 use axum::{Extension, Router};
 use base::error::WireError;
 use bytes::Bytes;
 use proto::Request as _;
 use proto::steadfast::api::v1::DescribeCallerRequest;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 use tonic::Code;
 
@@ -44,7 +47,44 @@ async fn serve(
     }
     let service =
         Service { api: Arc::new(InProcess { frontend, metadata }), writes, namespace: None };
-    service.answer(request).await.map(Body::new)
+    let (head, body) = request.into_parts();
+    let Ok(body) = to_bytes(body, REQUEST_MAX).await else {
+        let text = format!("The request is incomplete, or has more than {REQUEST_MAX} bytes.");
+        return (StatusCode::PAYLOAD_TOO_LARGE, text).into_response();
+    };
+    if let Ok(batch) = serde_json::from_slice::<Vec<&RawValue>>(&body) {
+        return answer_batch(service, head, batch).await;
+    }
+    service.answer(Request::from_parts(head, Body::from(body))).await.map(Body::new)
+}
+
+/// Version 2025-03-26 of the protocol has batches, which its library does not take.
+async fn answer_batch(service: Service, head: Parts, batch: Vec<&RawValue>) -> Response {
+    const MESSAGES_MAX: usize = 100;
+    if !(1..=MESSAGES_MAX).contains(&batch.len()) {
+        let text = format!("A batch must have 1 to {MESSAGES_MAX} messages.");
+        return (StatusCode::BAD_REQUEST, text).into_response();
+    }
+    let mut answers = Vec::new();
+    for message in batch {
+        let request = Request::from_parts(head.clone(), Body::from(message.get().to_owned()));
+        let response = service.clone().answer(request).await;
+        // A notification gets no answer.
+        if response.status() != StatusCode::ACCEPTED {
+            let body =
+                to_bytes(Body::new(response.into_body()), usize::MAX).await.unwrap_or_default();
+            answers.push(serde_json::from_slice(&body).unwrap_or_else(|_| invalid_request(&body)));
+        }
+    }
+    if answers.is_empty() {
+        return StatusCode::ACCEPTED.into_response();
+    }
+    ([(CONTENT_TYPE, "application/json")], Value::Array(answers).to_string()).into_response()
+}
+
+fn invalid_request(why: &[u8]) -> Value {
+    let error = json!({ "code": -32600, "message": String::from_utf8_lossy(why) });
+    json!({ "jsonrpc": "2.0", "id": null, "error": error })
 }
 
 /// Clients of this protocol ask their user for a credential after 401, and not after 403.

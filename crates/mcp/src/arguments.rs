@@ -42,13 +42,19 @@ const SYNONYMS: [(&str, &str); 8] = [
     ("offset", "cursor"),
 ];
 
+/// The choice that means none. A host with strict schemas makes its model fill in each property.
+const NO_CHOICE: &str = "unspecified";
+
 pub(crate) fn schema(parameters: &[Parameter], required: &[&str]) -> Map<String, Value> {
     let property = |Parameter(key, of, help): &Parameter| {
         let mut property = match of {
             Type::Text | Type::Json => json!({ "type": "string" }),
             Type::Count(_) => json!({ "type": "integer" }),
             Type::Flag => json!({ "type": "boolean" }),
-            Type::Choice(words) => json!({ "type": "string", "enum": words }),
+            Type::Choice(words) => {
+                let none = (!required.contains(key)).then_some(&NO_CHOICE);
+                json!({ "type": "string", "enum": Vec::from_iter(none.into_iter().chain(*words)) })
+            }
         };
         property["description"] = Value::from(*help);
         ((*key).to_owned(), property)
@@ -92,6 +98,9 @@ impl Arguments {
     }
 
     fn set(&mut self, Parameter(key, of, _): &Parameter, value: Value) -> Result<(), Error> {
+        if matches!(of, Type::Choice(_)) && value == NO_CHOICE {
+            return Ok(());
+        }
         let text = canonical(*of, value)
             .map_err(|wanted| Error::said([Json::Own(format!("`{key}` must be {wanted}."))]))?;
         match self.0.insert(key, text.clone()) {
@@ -243,6 +252,15 @@ mod tests {
         ] {
             assert_eq!(read(&given).unwrap().get(key), expected, "{given}");
         }
+    }
+
+    #[test]
+    fn only_an_optional_choice_offers_to_choose_nothing() {
+        let first = |required: &[&str]| {
+            schema(&PARAMETERS, required)["properties"]["kind"]["enum"][0].clone()
+        };
+        assert_eq!(first(&["kind"]), "workflow");
+        assert!(!read(&json!({"kind": first(&[])})).unwrap().has("kind"));
     }
 
     #[test]

@@ -26,6 +26,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+pub use self::service::REQUEST_MAX;
+
 /// The name under which the tools call the API. The audit log shows it.
 pub const CLIENT_NAME: &str = "steadfast-mcp";
 

@@ -21,7 +21,7 @@ use crate::json::RESULT_MAX;
 use crate::{Service, tools};
 
 /// The bytes of a request over HTTP. No model writes as much, and parsed JSON takes many times its size.
-const REQUEST_MAX: usize = 1 << 20;
+pub const REQUEST_MAX: usize = 1 << 20;
 
 impl Service {
     /// Answers one request of the transport Streamable HTTP. The port must have checked its `Host` and its `Origin`.

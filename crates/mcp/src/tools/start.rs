@@ -51,6 +51,9 @@ async fn start(call: &Call) -> Answer {
     }
 }
 
+/// With the default limits, the server takes no more. Each costs far more memory than its JSON.
+const ARGUMENTS_MAX: usize = 73_000;
+
 /// The arguments of a workflow or a signal.
 pub(super) fn payloads(call: &Call) -> Result<Option<Payloads>, Error> {
     let values = match (call.arguments.get(INPUT.0), call.arguments.get(INPUTS.0)) {
@@ -64,6 +67,9 @@ pub(super) fn payloads(call: &Call) -> Result<Option<Payloads>, Error> {
         }
         _ => return Err(Error::own("Pass `input` or `arguments`, not both.")),
     };
+    if values.len() > ARGUMENTS_MAX {
+        return Err(Error::own("`arguments` has too many values. Pass the list as one `input`."));
+    }
     let payload = |json: &str| Payload {
         metadata: [("encoding".to_owned(), Bytes::from("json/plain"))].into(),
         data: Bytes::from(json.to_owned()),
