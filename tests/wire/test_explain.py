@@ -56,3 +56,11 @@ def test_what_cannot_be_explained(w):
     assert own("ExplainExecution", workflow_id="there is none").status == 404
     too_many = [{"workflowId": w.id}] * 201
     assert own("SummarizeWorkflows", {"executions": too_many}).status == 400
+
+
+def test_a_report_that_was_too_large_gets_its_limit_and_a_remedy(w):
+    w.start()
+    w.fail_task(w.poll(), "GRPC_MESSAGE_TOO_LARGE", failure={"message": "too large"})
+    explained = why(w)
+    assert "16 MiB" in str(explained)
+    assert "limit.blobSize.error" in str(explained["nextSteps"])

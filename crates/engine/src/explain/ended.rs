@@ -51,9 +51,16 @@ pub(super) fn ended(workflow: &Workflow, around: &Surroundings) -> Option<Findin
                 "" => sentence.text("."),
                 reason => sentence.text(": ").code(reason.trim_end_matches('.')).text("."),
             };
-            Finding::new(Condition::Terminated, Reason::Terminated, sentence.strong())
-                .know(Level::Info, say("Its code was not asked, and could not clean up."))
-                .step("", a.reason.clone())
+            let finding =
+                Finding::new(Condition::Terminated, Reason::Terminated, sentence.strong())
+                    .know(Level::Info, say("Its code was not asked, and could not clean up."))
+                    .step("", a.reason.clone());
+            match (a.identity.as_str(), a.reason.as_str()) {
+                (SERVER_IDENTITY, "GrpcMessageTooLarge" | "RequestTooLarge") => {
+                    report_too_large(finding)
+                }
+                _ => finding,
+            }
         }
         Attributes::WorkflowExecutionContinuedAsNewEventAttributes(a) => {
             let next = say("Continued as new: ").text("the next run has taken over.");
@@ -63,6 +70,15 @@ pub(super) fn ended(workflow: &Workflow, around: &Surroundings) -> Option<Findin
         _ => return None,
     };
     Some(finding.since(at))
+}
+
+fn report_too_large(finding: Finding) -> Finding {
+    let cause = "A worker reports all that a workflow starts at once in one request, with each input in full. \
+                 That request was above its limit, which is 16 MiB by default.";
+    let remedy = say("Start fewer activities or children at once, pass smaller inputs, or raise ")
+        .code("limit.blobSize.error")
+        .text(" and restart the workers. Then reset the workflow to its last workflow task.");
+    finding.know(Level::Error, say(cause)).todo(remedy)
 }
 
 fn start_again(finding: Finding) -> Finding {
