@@ -64,6 +64,9 @@ def test_runs_are_canceled_by_an_event_by_their_id_and_in_bulk(shop):
         shop.why(event, "SLEEPS")
     shop.send("paid", order=0)
     assert shop.request("DELETE", f"/v1/runs/{shop.run_of(events[1])['run_id']}").status == 200
+    for mistyped in "startedBefore", "started_befor", "If", "condition":
+        refusal = shop.request("POST", "/v1/cancellations", {"function_id": "shop-reminder", mistyped: "1h"})
+        assert (refusal.status, mistyped in refusal.text) == (400, True)
     bulk = {"app_id": "shop", "function_id": "reminder", "if": "event.data.order == 2"}
     assert shop.request("POST", "/v1/cancellations", bulk).status == 200
     for event in events[:3]:

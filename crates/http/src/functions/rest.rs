@@ -189,6 +189,23 @@ fn shown_cancellation(cancellation: own::Cancellation) -> Value {
     })
 }
 
+/// Without its filter, a cancellation would take all runs of the function.
+fn refuse_mistyped_filter(given: &Fields) -> Result<(), Refusal> {
+    const FILTERS: [&str; 3] = ["started_after", "started_before", "if"];
+    const OTHERS: [&str; 5] = ["id", "name", "reason", "app_id", "function_id"];
+    let has_filter = FILTERS.iter().any(|filter| given.contains_key(*filter));
+    let names = given.keys().map(String::as_str);
+    let mut unknown = names.filter(|name| !FILTERS.contains(name) && !OTHERS.contains(name));
+    match unknown.find(|name| !has_filter || !prose::mistyped::similar(name, FILTERS).is_empty()) {
+        Some(name) => Err(Refusal::invalid(format!(
+            "There is no filter {:?}. The filters are {}.",
+            prose::cut(name, 60),
+            FILTERS.join(", ")
+        ))),
+        None => Ok(()),
+    }
+}
+
 pub(super) async fn create_cancellation(client: Client, body: Body) -> Answer {
     #[derive(Deserialize)]
     struct Asked {
@@ -199,6 +216,7 @@ pub(super) async fn create_cancellation(client: Client, body: Body) -> Answer {
         r#if: Option<String>,
     }
     let asked: Asked = body.parse()?;
+    refuse_mistyped_filter(&body.parse()?)?;
     // People give the function's id with or without that of its app.
     let whole_id = format!("{}-{}", asked.app_id.unwrap_or_default(), asked.function_id);
     let functions = client
