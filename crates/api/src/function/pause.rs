@@ -11,13 +11,14 @@ use crate::{Call, Frontend, WireError, validate};
 fn check(frontend: &Frontend, namespace: &Namespace, function_id: &str) -> Result<(), WireError> {
     frontend.node.check_level(BULK_LEVEL, "paused functions")?;
     match frontend.node.functions.apps.catalogs.of(namespace.id).function(function_id) {
-        // An older node would never move their lines.
-        Some(function) if function.is_singleton() => {
-            frontend.node.check_level(SAFEGUARDS_LEVEL, "paused singletons")
-        }
         Some(_) => Ok(()),
         None => Err(WireError::not_found("No app has registered this function.")),
     }
+}
+
+/// An older node would never move the lines of a singleton.
+fn check_lines(frontend: &Frontend) -> Result<(), WireError> {
+    frontend.node.check_level(SAFEGUARDS_LEVEL, "the backlogs of singletons")
 }
 
 pub(crate) async fn pause(
@@ -26,7 +27,8 @@ pub(crate) async fn pause(
     let own::PauseFunctionRequest { function_id, reason, .. } = request;
     validate::length(&reason, &frontend.limits, "The reason is too long.")?;
     check(&frontend, &namespace, &function_id)?;
-    ask_bus(&frontend, &namespace, Request::Pause { function_id, reason }).await?;
+    let allows_lines = check_lines(&frontend).is_ok();
+    ask_bus(&frontend, &namespace, Request::Pause { function_id, reason, allows_lines }).await?;
     Ok(own::PauseFunctionResponse {})
 }
 
@@ -34,6 +36,10 @@ pub(crate) async fn resume(
     Call { frontend, request, namespace, .. }: Call<own::ResumeFunctionRequest>,
 ) -> Result<own::ResumeFunctionResponse, WireError> {
     check(&frontend, &namespace, &request.function_id)?;
+    let catalog = frontend.node.functions.apps.catalogs.of(namespace.id);
+    if catalog.function(&request.function_id).is_some_and(|function| function.is_singleton()) {
+        check_lines(&frontend)?;
+    }
     ask_bus(&frontend, &namespace, Request::Resume { function_id: request.function_id }).await?;
     Ok(own::ResumeFunctionResponse {})
 }

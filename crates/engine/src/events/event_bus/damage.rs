@@ -26,7 +26,11 @@ impl Transaction<'_> {
         self.set_timer(later(time, QUARANTINE_TIME), &row);
         self.put(row, &QuarantinedRow { key: key.clone(), value, time });
         if Table::Pauses.has(key) {
-            self.pause(&String::from_utf8_lossy(&key[1..]), "the row of its pause was damaged")?;
+            self.pause(
+                &String::from_utf8_lossy(&key[1..]),
+                "the row of its pause was damaged",
+                false,
+            )?;
         }
         let around = self.around;
         let mut functions = around.catalog.functions();

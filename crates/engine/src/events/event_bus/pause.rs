@@ -19,8 +19,8 @@ use crate::values::formats::event_bus::{Held, Pause};
 
 /// Where the key of a timer's row begins in a key of the backlog.
 const ROW_AT: usize = keys::FILED_TIME_AT + size_of::<i64>();
-/// The time of an entry that comes after all events.
-pub(super) const END_OF_BACKLOG: i64 = i64::MAX;
+/// A time after all events. The entry of a singleton's line adds its nominal start to it.
+pub(super) const END_OF_BACKLOG: i64 = i64::MAX / 2;
 /// A transaction begins no further entry of a backlog after so many uses of rows.
 const USES_MAX: usize = 16 * PAGE;
 
@@ -45,14 +45,18 @@ impl Transaction<'_> {
     /// The time of the first entry in the backlog of a function, or [`END_OF_BACKLOG`].
     pub(super) fn backlog_begins(&mut self, function_id: &str) -> Decided<i64> {
         let first = self.rows.scan(keys::backlog(function_id).range(), 1)?.pop();
-        Ok(first.map_or(END_OF_BACKLOG, |(key, _)| signed_at(&key, keys::FILED_TIME_AT)))
+        Ok(first
+            .map_or(END_OF_BACKLOG, |(key, _)| signed_at(&key, keys::FILED_TIME_AT))
+            .min(END_OF_BACKLOG))
     }
 
     /// Whether flow control goes on during a pause. A singleton must cancel its open run in time, so its new runs wait in their lines.
-    fn bypasses_backlog(&mut self, function_id: &str) -> Decided<bool> {
-        let function = self.around.catalog.function(function_id);
+    fn bypasses_backlog(&mut self, pause: &Pause) -> Decided<bool> {
+        let function = self.around.catalog.function(&pause.function_id);
         let cancels = function.and_then(|it| it.singleton.as_ref()).is_some_and(|it| it.cancels);
-        Ok(cancels && self.backlog_begins(function_id)? == END_OF_BACKLOG)
+        Ok(cancels
+            && pause.allows_lines
+            && self.backlog_begins(&pause.function_id)? == END_OF_BACKLOG)
     }
 
     pub(super) fn trigger(
@@ -61,10 +65,13 @@ impl Transaction<'_> {
         event: &Event,
         parsed: &Value,
     ) -> Decided {
-        if let Some(pause) = self.pause_of(&function.id)?
-            && (event.name == TIMER || !self.bypasses_backlog(&function.id)?)
-        {
-            return self.add_to_backlog(pause, event, parsed);
+        if let Some(mut pause) = self.pause_of(&function.id)? {
+            if self.skips_cron(&mut pause, event, parsed) {
+                return Ok(());
+            }
+            if !self.bypasses_backlog(&pause)? {
+                return self.add_to_backlog(&pause, event);
+            }
         }
         self.apply_flow_control(function, event, parsed)
     }
@@ -75,7 +82,7 @@ impl Transaction<'_> {
     }
 
     /// A repeat changes nothing.
-    pub(super) fn pause(&mut self, function_id: &str, reason: &str) -> Decided {
+    pub(super) fn pause(&mut self, function_id: &str, reason: &str, allows_lines: bool) -> Decided {
         self.head.has_pauses = true;
         let crons = match self.pause_of(function_id)? {
             Some(Pause { is_resumed: false, .. }) => return Ok(()),
@@ -83,7 +90,14 @@ impl Transaction<'_> {
             None => Vec::new(),
         };
         let (function_id, reason, time) = (function_id.to_owned(), reason.to_owned(), self.time());
-        self.save_pause(&Pause { function_id, reason, time, is_resumed: false, crons });
+        self.save_pause(&Pause {
+            function_id,
+            reason,
+            time,
+            is_resumed: false,
+            crons,
+            allows_lines,
+        });
         Ok(())
     }
 
@@ -101,28 +115,32 @@ impl Transaction<'_> {
     }
 
     /// As after an outage of the server, only the first of the times that a cron has missed gets a run.
-    fn add_to_backlog(&mut self, mut pause: Pause, event: &Event, parsed: &Value) -> Decided {
-        let id = pause.function_id.clone();
-        if let Some(cron) = cron_of(event, parsed) {
-            if pause.crons.iter().any(|waiting| waiting == cron) {
-                let why = "the function was paused, and an earlier time of its cron was waiting";
-                self.drop_event(&id, event, OutcomeKind::Skipped, why);
-                return Ok(());
-            }
-            pause.crons.push(cron.to_owned());
-            self.save_pause(&pause);
+    fn skips_cron(&mut self, pause: &mut Pause, event: &Event, parsed: &Value) -> bool {
+        let Some(cron) = cron_of(event, parsed) else { return false };
+        if pause.crons.iter().any(|waiting| waiting == cron) {
+            let why = "the function was paused, and an earlier time of its cron was waiting";
+            self.drop_event(&pause.function_id, event, OutcomeKind::Skipped, why);
+            return true;
         }
-        self.put(keys::backlog(&id).signed(event.time).done(), event);
+        pause.crons.push(cron.to_owned());
+        self.save_pause(pause);
+        false
+    }
+
+    fn add_to_backlog(&mut self, pause: &Pause, event: &Event) -> Decided {
+        let id = &pause.function_id;
+        self.put(keys::backlog(id).signed(event.time).done(), event);
         let why =
             if pause.is_resumed { "earlier events still wait after a pause" } else { IS_PAUSED };
-        self.note_function(&id, event, OutcomeKind::Held, "", why);
-        self.change_counts(&id, |counts| counts.paused += 1)
+        self.note_function(id, event, OutcomeKind::Held, "", why);
+        self.change_counts(id, |counts| counts.paused += 1)
     }
 
     /// The timer of a batch or a debounce has fired.
     pub(super) fn held_is_due(&mut self, row: &Bytes) -> Decided {
         let Some(Held { function_id, due, .. }) = self.get(row)? else { return Ok(()) };
-        if self.pause_of(&function_id)?.is_none() || self.bypasses_backlog(&function_id)? {
+        let Some(pause) = self.pause_of(&function_id)? else { return self.release_held(row) };
+        if self.bypasses_backlog(&pause)? {
             return self.release_held(row);
         }
         self.put_off(&function_id, due, row);
@@ -179,7 +197,7 @@ impl Transaction<'_> {
         let (time, timed) =
             (signed_at(entry, keys::FILED_TIME_AT), entry.slice(ROW_AT.min(entry.len())..));
         if Table::SingletonLines.has(&timed) {
-            self.set_timer(self.time(), &timed);
+            self.set_timer((time - END_OF_BACKLOG).min(self.time()), &timed);
             return Ok(());
         } else if !timed.is_empty() && time > now {
             self.set_timer(time, &timed);

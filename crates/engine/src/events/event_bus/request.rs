@@ -28,6 +28,8 @@ pub enum Request {
     Pause {
         function_id: String,
         reason: String,
+        /// As in the row of a pause.
+        allows_lines: bool,
     },
     Resume {
         function_id: String,
@@ -91,7 +93,9 @@ impl Transaction<'_> {
                 Outcome::Overtaken(id) => response.invoked_rerun = Some(id),
                 Outcome::Refused => {}
             },
-            Request::Pause { function_id, reason } => self.pause(function_id, reason)?,
+            Request::Pause { function_id, reason, allows_lines } => {
+                self.pause(function_id, reason, *allows_lines)?
+            }
             Request::Resume { function_id } => self.resume(function_id)?,
             Request::Cancel(asked) => {
                 response.cancellation = Some(self.begin_cancellation(asked.clone()))

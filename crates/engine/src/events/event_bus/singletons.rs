@@ -147,9 +147,9 @@ impl Transaction<'_> {
         let (around, id) = (self.around, &pending.function_id);
         let is_paused = self.pause_of(id)?.is_some_and(|pause| !pause.is_resumed);
         let Some(function) = around.catalog.function(id).filter(|_| !is_paused) else {
-            self.put_off(id, END_OF_BACKLOG, line);
+            self.put_off(id, END_OF_BACKLOG + pending.nominal_start, line);
             // This leaves a pause that exists as it is.
-            return self.pause(id, "no app had the function when its events were due");
+            return self.pause(id, "no app had the function when its events were due", false);
         };
         if !self.may_move(function, line, &pending)? {
             return Ok(());
@@ -179,7 +179,7 @@ impl Transaction<'_> {
         }
         // A run must know its successor, so the line waits for the end of the backlog.
         if self.backlog_begins(&function.id)? < END_OF_BACKLOG {
-            self.put_off(&function.id, END_OF_BACKLOG, line);
+            self.put_off(&function.id, END_OF_BACKLOG + first.nominal_start, line);
             return Ok(false);
         }
         Ok(holder.is_none_or(|holder| !holder.cancels_itself))

@@ -21,7 +21,11 @@ fn reported(world: &World) -> Vec<&'static str> {
 #[test]
 fn a_damaged_row_is_reported_and_neither_starts_a_run_nor_stops_the_others() {
     story(&json!({"id": "f"}), |world| {
-        world.ask(Request::Pause { function_id: "f".to_owned(), reason: String::new() });
+        world.ask(Request::Pause {
+            function_id: "f".to_owned(),
+            reason: String::new(),
+            allows_lines: true,
+        });
         world.send("f", 1, "");
         damage(world, Table::Backlog);
         damage(world, Table::Pauses);

@@ -8,7 +8,11 @@ use crate::events::event_bus::{Request, Rerun};
 use crate::tests::random::Random;
 
 fn pause(world: &mut World) {
-    world.ask(Request::Pause { function_id: "f".to_owned(), reason: String::new() });
+    world.ask(Request::Pause {
+        function_id: "f".to_owned(),
+        reason: String::new(),
+        allows_lines: true,
+    });
 }
 
 fn resume(world: &mut World) {
@@ -235,6 +239,18 @@ fn an_event_during_the_pause_cancels_the_open_run_of_its_singleton() {
         world.until(5 * DAY);
         assert_eq!(world.statuses("f"), [Canceled, Completed, Completed]);
         world.is_clean();
+    });
+}
+
+#[test]
+fn the_keys_of_a_singleton_start_in_the_order_of_their_events() {
+    let mut function = singleton("cancel");
+    function["concurrency"] = json!(1);
+    story(&function, |world| {
+        backlog_of(world, &["a", "b", "", "c", "", "d", "e", "f"]);
+        resume(world);
+        world.until(200);
+        assert_eq!(world.log, Vec::from_iter((0..8).map(|n| format!("a({n}) at {}", 100 + 5 * n))));
     });
 }
 
