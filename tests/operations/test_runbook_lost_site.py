@@ -25,8 +25,10 @@ class Operator:
         variables |= {"PGDATA": self.old.postgres.data, "PGPORT": self.old.postgres.port}
         return shell(blocks("lost-site")[name][0] + then, variables, is_postgres=name == "rewind", **how)
 
-    def turn_the_old_site_into_a_standby(self):
+    def turn_the_old_site_into_a_standby(self, then=None):
         self.run("rewind")
+        if then:
+            self.run(then)
         self.old, self.new = self.new, self.old
 
 
@@ -70,7 +72,11 @@ def the_sites_lose_each_other(sites, hook):
 def the_active_site_is_lost(operator, lost_id):
     operator.old.kill()
     assert "promote" in operator.run("take-over", fails=True)
+    operator.new.postgres.set("synchronous_standby_names", "*")
     operator.run("promote")
+    for block in ("look", "stopped"):
+        assert f"{operator.new.postgres.port} cannot commit: it has synchronous_standby_names" in operator.run(block, fails=True)
+    operator.run("asynchronous")
     assert "--other-site-is-stopped" in operator.run("take-over", fails=True)
     operator.run("stopped")
     operator.new.await_work()
@@ -90,7 +96,7 @@ def test_a_site_is_lost_and_gets_the_work_back(tmp_path):
         the_active_site_is_lost(operator, the_sites_lose_each_other(sites, hook))
         sites.join()
         hook.wait_for("SiteNotFollowing")
-        operator.turn_the_old_site_into_a_standby()
+        operator.turn_the_old_site_into_a_standby(then="synchronous")
         east.add().await_reason("west")
         says(west, "west is active, generation 2, no guard; east follows")
         assert "rewind" in shell(f"steadfast site lost --store {west.url} --old {east.url}", {}, fails=True)
@@ -105,7 +111,8 @@ def test_a_site_is_lost_and_gets_the_work_back(tmp_path):
         assert kept.events()[-1].workflow_execution_signaled_event_attributes.signal_name == "in the west"
 
         says(east, "west follows")
-        operator.run("guard")
+        assert "Warning" not in operator.run("guard")
+        assert west.sql("SHOW max_standby_streaming_delay") == "3s"
         reaches(east.nodes[-1], 600, "steadfast_site_guard_seconds")
         assert 0 < Scrape(east.nodes[-1])("steadfast_site_guard_left_seconds") <= 600 and "Guard of 10 min" in page(east)
         west.kill()

@@ -7,18 +7,12 @@ use std::task::{Context, Poll};
 
 use http::Uri;
 use hyper_util::rt::TokioIo;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
-use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
-};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use trust::{Authorities, HostCheck, Verifier, system_certificates};
 
 /// Which servers a client accepts.
 #[derive(Debug, Clone, Copy)]
@@ -74,16 +68,8 @@ impl Tls {
         identity: Option<Identity<'_>>,
         server_name: Option<&str>,
     ) -> Result<Self, TlsError> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let verifier = Verifier {
-            authorities: Authorities::of(trust)?,
-            algorithms: provider.signature_verification_algorithms,
-        };
-        let builder = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(TlsError::Other)?
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier));
+        let builder =
+            verifier(trust)?.into_config(rustls::DEFAULT_VERSIONS).map_err(TlsError::Other)?;
         let mut config = match identity {
             None => builder.with_no_client_auth(),
             Some(Identity { chain, key }) => {
@@ -130,80 +116,11 @@ fn certificates(pem: &[u8]) -> Option<Vec<CertificateDer<'static>>> {
     all.ok().filter(|all| !all.is_empty())
 }
 
-#[derive(Debug)]
-struct Authorities {
-    certificates: Vec<CertificateDer<'static>>,
-    roots: RootCertStore,
-}
-
-impl Authorities {
-    fn of(trust: Trust<'_>) -> Result<Option<Self>, TlsError> {
-        let (certificates, none) = match trust {
-            Trust::Anybody => return Ok(None),
-            Trust::System => {
-                (rustls_native_certs::load_native_certs().certs, TlsError::NoSystemAuthorities)
-            }
-            Trust::Authorities(pem) => {
-                (certificates(pem).unwrap_or_default(), TlsError::Authorities)
-            }
-        };
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(certificates.iter().cloned());
-        if roots.is_empty() { Err(none) } else { Ok(Some(Self { certificates, roots })) }
-    }
-}
-
-/// Checks a server as Temporal's command line does.
-#[derive(Debug)]
-struct Verifier {
-    /// `None` accepts any server.
-    authorities: Option<Authorities>,
-    algorithms: WebPkiSupportedAlgorithms,
-}
-
-impl ServerCertVerifier for Verifier {
-    fn verify_server_cert(
-        &self,
-        own: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        _: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        let Some(Authorities { certificates, roots }) = &self.authorities else {
-            return Ok(ServerCertVerified::assertion());
-        };
-        let parsed = ParsedCertificate::try_from(own)?;
-        let all = self.algorithms.all;
-        match verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, all) {
-            // `openssl req -x509` marks a self-signed certificate as a CA, and rustls refuses a CA as a server, after
-            // it has checked the dates. But the user trusts this very certificate.
-            Err(rustls::Error::InvalidCertificate(CertificateError::Other(_)))
-                if certificates.iter().any(|trusted| trusted[..] == own[..]) => {}
-            checked => checked?,
-        }
-        verify_server_name(&parsed, name).map(|()| ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signed, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signed, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
+fn verifier(trust: Trust<'_>) -> Result<Verifier, TlsError> {
+    let trusted = match trust {
+        Trust::Anybody => return Ok(Verifier::Anybody),
+        Trust::System => system_certificates().map_err(|_| TlsError::NoSystemAuthorities)?,
+        Trust::Authorities(pem) => certificates(pem).ok_or(TlsError::Authorities)?,
+    };
+    Ok(Verifier::SignedBy(Authorities::new(trusted), HostCheck::AsCurl))
 }

@@ -4,6 +4,7 @@
 use std::error::Error;
 use std::fmt::Debug;
 use std::net::{IpAddr, Ipv6Addr};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -31,6 +32,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use tower_service::Service;
+use trust::{Authorities, HostCheck, Verifier};
 
 use crate::proxy::Proxy;
 use crate::transport_error::TransportError;
@@ -55,6 +57,22 @@ pub trait AppTransport: Debug + Send + Sync {
     ) -> BoxFuture<'static, Result<Response<Collected<Bytes>>, TransportError>>;
 }
 
+/// A file with the CAs to trust, instead of those of the system.
+#[derive(Debug)]
+pub struct CaFile {
+    variable: &'static str,
+    path: PathBuf,
+}
+
+impl CaFile {
+    /// `None` if the variable is not set, or is empty.
+    pub fn named_by(variable: &'static str, read: impl Fn(&str) -> Option<String>) -> Option<Self> {
+        read(variable)
+            .filter(|path| !path.is_empty())
+            .map(|path| Self { variable, path: path.into() })
+    }
+}
+
 /// A client with a pool of connections.
 #[derive(Debug, Clone)]
 pub struct WebClient {
@@ -62,6 +80,7 @@ pub struct WebClient {
     /// Created for the first https address, because this reads all certificates of the system. Stored with the time of that reading.
     secure: Arc<Mutex<Option<(Secure, Instant)>>>,
     settings: Settings,
+    ca_file: Option<Arc<CaFile>>,
     /// Replaces the network for [`Self::fetch`] and [`Self::try_fetch`].
     transport: Option<Arc<dyn AppTransport>>,
 }
@@ -125,8 +144,13 @@ impl WebClient {
             plain: builder(settings).build(Connector { proxy: None, settings }),
             secure: Arc::default(),
             settings,
+            ca_file: None,
             transport: None,
         }
+    }
+
+    pub fn trusting(self, file: Option<CaFile>) -> Self {
+        Self { ca_file: file.map(Arc::new), secure: Arc::default(), ..self }
     }
 
     pub fn over(self, transport: Option<Arc<dyn AppTransport>>) -> Self {
@@ -221,8 +245,8 @@ impl WebClient {
     }
 
     async fn new_secure(&self) -> Result<Secure, String> {
-        let settings = self.settings;
-        let made = tokio::task::spawn_blocking(move || secure(settings)).await;
+        let (settings, ca_file) = (self.settings, self.ca_file.clone());
+        let made = tokio::task::spawn_blocking(move || secure(settings, ca_file.as_deref())).await;
         made.map_err(|error| error.to_string())?
     }
 }
@@ -293,12 +317,16 @@ fn builder(settings: Settings) -> legacy::Builder {
 
 /// Creates a client for https addresses. This fails if there are no trusted certificates, and the next request tries
 /// again.
-fn secure(settings: Settings) -> Result<Secure, String> {
-    let provider = rustls::crypto::ring::default_provider();
-    let connector = HttpsConnectorBuilder::new()
-        .with_provider_and_native_roots(provider)
-        .map_err(|error| format!("no trusted certificates for https: {error}"))?
-        .https_only();
+fn secure(settings: Settings, ca_file: Option<&CaFile>) -> Result<Secure, String> {
+    let trusted = ca_file.map_or_else(trust::system_certificates, |CaFile { variable, path }| {
+        trust::file_certificates(path).map_err(|error| format!("{variable}: {error}"))
+    });
+    let trusted = trusted.map_err(|error| format!("no trusted certificates for https: {error}"))?;
+    let verifier = Verifier::SignedBy(Authorities::new(trusted), HostCheck::AsCurl);
+    let config =
+        verifier.into_config(rustls::DEFAULT_VERSIONS).map_err(|error| error.to_string())?;
+    let connector =
+        HttpsConnectorBuilder::new().with_tls_config(config.with_no_client_auth()).https_only();
     let tcp = Connector { proxy: Proxy::from_env().map(Arc::new), settings };
     let connector = match settings.is_http2 {
         true => connector.enable_http2().wrap_connector(tcp),

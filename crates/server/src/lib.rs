@@ -16,6 +16,7 @@ mod drainage;
 pub mod dynamic_config;
 #[cfg(test)]
 mod manual;
+mod notice;
 mod output;
 mod run;
 pub mod server;

@@ -56,7 +56,7 @@ pub use model::{
     AttributeValue, Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, NewRecord, Page,
     RecordRange, Row, RowQuery, Snapshot, Stats, Wake, WakeCursor, Write,
 };
-pub use postgres::site::{NotJoined, SiteGate, SiteReader, Sites, TakeOver, lost};
+pub use postgres::site::{NotJoined, SiteGate, SiteReader, Sites, TakeOver, lost, survey};
 pub use postgres::{
     Durability, Ended, Joining, Migration, PostgresAddress, PostgresError, PostgresExamination,
     PostgresSetup, PostgresStore, Stopped, Tables,

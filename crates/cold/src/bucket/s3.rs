@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use http_body_util::{BodyExt as _, Full};
-use net::web_client::{SendError, WebClient};
+use net::web_client::{CaFile, SendError, WebClient};
 use object_store::aws::AmazonS3Builder;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
@@ -38,7 +38,7 @@ pub(super) fn open(
     let backoff = BackoffConfig { max_backoff: Duration::from_millis(300), ..Default::default() };
     let retry = RetryConfig { backoff, max_retries: 2, retry_timeout: Duration::from_secs(30) };
     let mut builder = address(url, variables)?
-        .with_http_connector(Web(WebClient::new(256 << 10)))
+        .with_http_connector(Web(WebClient::new(256 << 10).trusting(CaFile::named_by("AWS_CA_BUNDLE", variables))))
         .with_retry(retry)
         // Not every service has it.
         .with_disable_bulk_delete(true);

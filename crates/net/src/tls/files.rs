@@ -11,9 +11,10 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{RootCertStore, ServerConfig};
+use trust::Authorities;
 
 use super::certificate::Validity;
-use super::short_chains::ShortChains;
+use super::clients::ClientVerifier;
 
 const CERT: &str = "--tls-cert-file";
 const KEY: &str = "--tls-key-file";
@@ -238,7 +239,11 @@ impl Files {
         let builder =
             WebPkiClientVerifier::builder_with_provider(roots.into(), default_provider().into());
         let builder = if requires_certificate { builder } else { builder.allow_unauthenticated() };
-        Ok(Arc::new(ShortChains(builder.build().map_err(|error| unusable(&error))?)))
+        let of_rustls = builder.build().map_err(|error| unusable(&error))?;
+        Ok(Arc::new(ClientVerifier {
+            of_rustls,
+            authorities: Authorities::new(file.certificates()?),
+        }))
     }
 
     fn config(

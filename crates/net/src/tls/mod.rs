@@ -3,13 +3,13 @@
 //!
 //! - [`files`]: reads and checks the files.
 //! - [`certificate`]: the names and dates in a certificate.
-//! - [`short_chains`]: bounds the work to check a client's certificate.
+//! - [`clients`]: checks a client's certificate.
 //!
 //! May use no other part of this crate.
 
 mod certificate;
+mod clients;
 mod files;
-mod short_chains;
 
 use std::net::SocketAddr;
 use std::path::Path;

@@ -1,13 +1,16 @@
 //! Sends messages by e-mail, through the operator's SMTP server.
 
+use std::error::Error;
 use std::time::Duration;
 
 use lettre::message::header::{HeaderName, HeaderValue};
 use lettre::message::{Mailbox, SinglePart};
-use lettre::transport::smtp::authentication::Credentials;
-use lettre::transport::smtp::client::{Tls, TlsParameters};
+use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
+use lettre::transport::smtp::client::{CertificateStore, SmtpConnection, TlsParameters};
 use lettre::transport::smtp::extension::ClientId;
-use lettre::{SmtpTransport, Transport as _};
+use rustls::client::danger::ServerCertVerifier as _;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use trust::{Authorities, HostCheck, Verifier};
 
 use super::message::Message;
 
@@ -35,39 +38,47 @@ pub(crate) struct Mailer {
 }
 
 impl Mailer {
-    /// `login` is a user and a password. This reads the trusted certificates, and does not connect.
-    ///
-    /// # Errors
-    /// If TLS cannot be set up.
+    /// `login` is a user and a password. This does not connect.
     pub(crate) fn new(
         (host, port): (&str, u16),
         security: SmtpSecurity,
         login: Option<(&str, &str)>,
         from: Mailbox,
-    ) -> Result<Self, String> {
+    ) -> Self {
         let login = login.map(|(user, password)| Credentials::new(user.into(), password.into()));
-        let mailer = Self { server: (host.to_owned(), port), security, login, from };
-        mailer.transport().map(|_| mailer)
+        Self { server: (host.to_owned(), port), security, login, from }
     }
 
-    /// Each message gets a new one, because the trusted certificates may have changed.
-    fn transport(&self) -> Result<SmtpTransport, String> {
-        let (host, port) = &self.server;
-        let parameters = || TlsParameters::new(host.clone()).map_err(|error| error.to_string());
-        let tls = match self.security {
-            SmtpSecurity::Starttls => Tls::Required(parameters()?),
-            SmtpSecurity::Tls => Tls::Wrapper(parameters()?),
-            SmtpSecurity::None => Tls::None,
-        };
-        let mut builder = SmtpTransport::builder_dangerous(host)
-            .port(*port)
-            .tls(tls)
-            .hello_name(hello_name(self.from.email.domain()))
-            .timeout(Some(PATIENCE));
+    /// Blocks until the server has taken the mail.
+    fn deliver(&self, mail: &lettre::Message) -> Result<(), Box<dyn Error>> {
+        let mut connection = self.connect()?;
         if let Some(login) = &self.login {
-            builder = builder.credentials(login.clone());
+            connection.auth(DEFAULT_MECHANISMS, login)?;
         }
-        Ok(builder.build())
+        connection.send(mail.envelope(), &mail.formatted())?;
+        connection.abort();
+        Ok(())
+    }
+
+    /// The library takes no verifier of ours. So its handshake only proves that the server has the key of its certificate, and the
+    /// certificate is checked afterwards. Until then, the server gets nothing but the greeting.
+    fn connect(&self) -> Result<SmtpConnection, Box<dyn Error>> {
+        let ((host, port), hello) = (&self.server, hello_name(self.from.email.domain()));
+        let tls = TlsParameters::builder(host.clone())
+            .certificate_store(CertificateStore::None)
+            .dangerous_accept_invalid_certs(true)
+            .dangerous_accept_invalid_hostnames(true)
+            .build()?;
+        let at_once = (self.security == SmtpSecurity::Tls).then_some(&tls);
+        let mut connection =
+            SmtpConnection::connect((host.as_str(), *port), Some(PATIENCE), &hello, at_once, None)?;
+        if self.security == SmtpSecurity::Starttls {
+            connection.starttls(&tls, &hello)?;
+        }
+        if self.security != SmtpSecurity::None {
+            check_server(host, connection.certificate_chain()?)?;
+        }
+        Ok(connection)
     }
 
     pub(super) async fn send(&self, to: &Mailbox, message: &Message) -> Result<(), String> {
@@ -82,10 +93,27 @@ impl Mailer {
             .singlepart(SinglePart::plain(message.text()))
             .map_err(|error| error.to_string())?;
         let mailer = self.clone();
-        let send = move || mailer.transport()?.send(&mail).map_err(|error| error.to_string());
+        let send = move || mailer.deliver(&mail).map_err(|error| error.to_string());
         // The caller waits for the end, so each recipient holds at most one thread.
-        tokio::task::spawn_blocking(send).await.map_err(|error| error.to_string())?.map(drop)
+        tokio::task::spawn_blocking(send).await.map_err(|error| error.to_string())?
     }
+}
+
+/// Reads the trusted certificates for each message, because they may have changed.
+fn check_server(host: &str, chain: Vec<Vec<u8>>) -> Result<(), Box<dyn Error>> {
+    let trusted =
+        trust::system_certificates().map_err(|why| format!("no trusted certificates: {why}"))?;
+    let verifier = Verifier::SignedBy(Authorities::new(trusted), HostCheck::AsCurl);
+    let chain = Vec::from_iter(chain.into_iter().map(CertificateDer::from));
+    let (own, intermediates) = chain.split_first().ok_or("the server has no certificate")?;
+    verifier.verify_server_cert(
+        own,
+        intermediates,
+        &ServerName::try_from(host)?,
+        &[],
+        UnixTime::now(),
+    )?;
+    Ok(())
 }
 
 /// The name in the greeting. Google's relay turns the library's default away, which is the address of loopback. The greeting must be

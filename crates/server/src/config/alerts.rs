@@ -148,9 +148,12 @@ impl AlertFlags {
         if login.is_some() && security == SmtpSecurity::None && !is_loopback(host) {
             return Err("--alert-smtp-security none would send the password unencrypted".to_owned());
         }
-        let mailer =
-            Mailer::new((host, server.port_u16().unwrap_or(usual_port)), security, login, from);
-        mailer.map(Some).map_err(|error| format!("--alert-smtp: {error}"))
+        Ok(Some(Mailer::new(
+            (host, server.port_u16().unwrap_or(usual_port)),
+            security,
+            login,
+            from,
+        )))
     }
 }
 

@@ -62,7 +62,7 @@ pub(crate) enum SiteCommand {
     Init(Named),
     /// Show the active site, the guard, the nodes of both databases, and the lag.
     ///
-    /// The exit code is 2 if one of the databases cannot be read, or if they do not agree on one site that may work.
+    /// The exit code is 2 if the active site does not work, or the other one does not follow. The output names the cause and the host.
     Status(Status),
     /// Make the active site stop when the other one has not confirmed its commits for this long.
     ///
@@ -71,7 +71,7 @@ pub(crate) enum SiteCommand {
     /// Stop the active site without a loss, so that another one can work. Run it at the active site.
     ///
     /// When it says "promote now", promote the standby. If it breaks off, run it again, or hand back to the old site.
-    HandOver(Named),
+    HandOver(HandOver),
     /// Make this site the active one after the other was lost. Promote its database first.
     TakeOver(TakeOver),
     /// List what an unplanned switch has lost. Changes nothing.
@@ -165,6 +165,15 @@ fn parse_guard(text: &str) -> Result<GuardSpan, String> {
     let span = parse_span(text).ok().filter(|span| *span >= GUARD_MIN);
     let wrong = || format!("give a span of at least {GUARD_MIN:?}, such as 30s or 5m, or off");
     span.map(|span| GuardSpan(Some(span))).ok_or_else(wrong)
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct HandOver {
+    /// Go on although the other site's database or nodes do not seem ready to work. No commit is lost.
+    #[arg(long)]
+    pub force: bool,
+    #[command(flatten)]
+    pub named: Named,
 }
 
 #[derive(Debug, Args)]

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use api::waiting::Reason;
 use node::time_skipping::TimeSkipping;
 use store::site::Wait;
+use store::survey::CommitObstacle;
 use store::{PostgresAddress, SiteGate, Stopped};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
@@ -16,6 +17,7 @@ use super::sockets::{Sockets, bind_for_peers};
 use super::waiting::Waiting;
 use crate::config::{Dev, TestServer};
 use crate::dynamic_config::Settings;
+use crate::notice::{Notice, announce_slow_join};
 use crate::server::{Extras, Options, Server};
 use crate::stop;
 use crate::storage::{Endings, Obstacle, Storage};
@@ -213,8 +215,19 @@ impl Process {
         let reason = Reason::fault(format!("this node cannot start again yet: {error}"));
         self.log_once(&reason.text, &error);
         self.refuse_calls(reason.clone())?;
-        sleep(PAUSE).await;
+        // `site status` sees the error for as long as the gate has its connection.
+        let mut gate = self.gate(Some(&error));
+        let announce = async { gate.as_mut()?.check().await.ok() };
+        drop(tokio::join!(sleep(PAUSE), tokio::time::timeout(PAUSE, announce)));
         Ok(reason)
+    }
+
+    /// `None` if the node has no site.
+    fn gate(&self, fault: Option<&str>) -> Option<SiteGate> {
+        let (address, name) = (self.postgres.as_ref()?, self.dev.sites.name.clone()?);
+        let mut gate = SiteGate::new(address, name, self.other_site.as_ref());
+        gate.announce(&Notice::text(&self.dev, fault));
+        Some(gate)
     }
 
     /// Tells everybody why the site may not work, and returns when it is time for the next look.
@@ -305,16 +318,27 @@ impl Process {
             };
         };
         let listener = bind_for_peers(&self.dev).await?;
-        let site = self.dev.sites.name.clone();
-        let mut gate = site.map(|name| SiteGate::new(&address, name, self.other_site.as_ref()));
+        let mut gate = self.gate(None);
         if let Some(gate) = &mut gate {
             while let Err(wait) = gate.check().await {
+                let Reason { text, is_regular } = reason_of(&wait);
+                gate.announce(&Notice::text(&self.dev, (!is_regular).then_some(&text)));
                 self.wait(&wait).await?;
+            }
+            // A promoted database may wait for a standby, and the join would only say "no answer".
+            if self.is_set_up
+                && let Some(cause) = CommitObstacle::find(&address).await
+            {
+                return Err(Obstacle::Database(format!("{address} cannot commit: {cause}")));
             }
             // With a guard, this takes until the other site confirms the node.
             self.refuse_calls(Reason::fault("this node joins its site".to_owned()))?;
         }
-        Storage::in_postgres(&address, gate.as_mut(), &self.dev, listener).await
+        let announce = announce_slow_join(self.gate(None), &self.dev, self.other_site.as_ref());
+        tokio::select! {
+            storage = Storage::in_postgres(&address, gate.as_mut(), &self.dev, listener) => storage,
+            never = announce => match never {},
+        }
     }
 }
 

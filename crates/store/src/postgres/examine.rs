@@ -6,8 +6,9 @@ use super::failure::Failure;
 use super::open::{self, Durability, PostgresError};
 use super::pool::Read;
 use super::schema::{self, VERSION};
+use super::standbys::StandbysQuery;
 use super::view::Views;
-use super::{PostgresStore, packs, point, pool, standbys};
+use super::{PostgresStore, packs, point, pool, withheld};
 use crate::error::StoreError;
 use crate::packs::{Pack, PackQuery, PackTotal};
 use crate::replication::Replication;
@@ -36,12 +37,12 @@ pub struct PostgresSetup {
     pub has_standby_feedback: bool,
 }
 
-/// The smallest limit. A superuser has only the first.
-const SETUP: &str = "SELECT most, setting, CASE WHEN pg_is_in_recovery() THEN current_setting('hot_standby_feedback')::boolean \
+const HAS_FEEDBACK: &str = "CASE WHEN pg_is_in_recovery() THEN current_setting('hot_standby_feedback')::boolean \
         ELSE EXISTS (SELECT FROM pg_stat_replication WHERE backend_xmin IS NOT NULL AND pid NOT IN \
             (SELECT active_pid FROM pg_replication_slots WHERE active AND slot_type = 'logical')) \
-        OR EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'physical' AND xmin IS NOT NULL) END \
-    FROM pg_roles, pg_database, LATERAL (VALUES \
+        OR EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'physical' AND xmin IS NOT NULL) END";
+/// The smallest limit. A superuser has only the first.
+const SETUP: &str = "SELECT most, setting FROM pg_roles, pg_database, LATERAL (VALUES \
         (current_setting('max_connections')::integer - CASE WHEN rolsuper THEN 0 \
             ELSE current_setting('superuser_reserved_connections')::integer \
             + coalesce(current_setting('reserved_connections', true)::integer, 0) END, 'max_connections'), \
@@ -73,7 +74,9 @@ impl PostgresStore {
         let (durability, schema) = (open::check(&mut connection).await?, &address.schema);
         let replication = match connection.was_standby() {
             true => Ok(None),
-            false => standbys::replication().run(&mut connection).await,
+            false => {
+                StandbysQuery::choose(&mut connection).await?.read().run(&mut connection).await
+            }
         };
         let replication = replication.map_err(|error| PostgresError::Refused(error.to_string()))?;
         let tables = match open::version(schema::inspect(&mut connection, schema).await?, schema)? {
@@ -100,12 +103,14 @@ impl PostgresStore {
             pool_size: pool::size(address),
             is_pooled: connection.is_pooled(),
             is_standby: connection.was_standby(),
+            has_standby_feedback: withheld::value(&mut connection, HAS_FEEDBACK).await?
+                == Some(true),
             ..PostgresSetup::default()
         };
         for row in connection.query(SETUP, &[]).await? {
-            let read = || Ok::<_, Failure>((row.try_get(0)?, row.try_get(1)?, row.try_get(2)?));
+            let read = || Ok::<_, Failure>((row.try_get(0)?, row.try_get(1)?));
             let most: i32;
-            (most, setup.limited_by, setup.has_standby_feedback) = read()?;
+            (most, setup.limited_by) = read()?;
             setup.connections_max = most.unsigned_abs() as usize;
         }
         Ok(setup)

@@ -33,6 +33,7 @@ mod status;
 mod usage;
 mod view;
 mod wakes;
+mod withheld;
 mod writer;
 
 use std::ops::Range;
@@ -80,6 +81,7 @@ pub struct PostgresStore {
     points: Arc<Pool>,
     lists: Arc<Pool>,
     packs: Arc<PostgresPacks>,
+    standbys: standbys::StandbysQuery,
     counters: Arc<Counters>,
     status: Arc<Status>,
     durability: Durability,
@@ -105,6 +107,7 @@ impl PostgresStore {
         admission: Admission,
     ) -> Result<Self, NotJoined> {
         let (mut connection, durability) = open::connect(address).await?;
+        let standbys = standbys::StandbysQuery::choose(&mut connection).await?;
         let is_new = open::prepare(&mut connection, &address.schema).await?;
         if let Some(cluster) = &joining.cluster {
             open::check_cluster(&mut connection, cluster).await?;
@@ -127,6 +130,7 @@ impl PostgresStore {
             writer: sender,
             points,
             lists,
+            standbys,
             counters,
             status,
             durability,
@@ -411,7 +415,7 @@ impl Store for PostgresStore {
     }
 
     fn replication(&self) -> StoreFuture<Option<Replication>> {
-        self.points.read(standbys::replication())
+        self.points.read(self.standbys.read())
     }
 
     fn size(&self) -> StoreFuture<Option<Size>> {

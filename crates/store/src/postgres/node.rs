@@ -226,6 +226,8 @@ impl Node {
                         let guard = Duration::from_millis(unsigned(row, 0)?);
                         let guard = Some(guard).filter(|guard| !guard.is_zero());
                         self.status.note_commit(self.commits.cast_unsigned(), sent, guard);
+                    } else if !self.has_sites {
+                        self.status.note_commit_without_sites(sent);
                     }
                     self.status.lease().acknowledge(sent, lasts, Instant::now());
                     break rows.pop();

@@ -4,8 +4,11 @@ use std::time::Duration;
 
 use tokio_postgres::Row;
 
+use super::connection::Connection;
+use super::failure::Failure;
 use super::pool::Read;
 use super::statement::Parameters;
+use super::withheld;
 use crate::error::StoreError;
 use crate::replication::{Replication, Standby};
 
@@ -21,10 +24,25 @@ const QUERY: &str = "SELECT current_setting('synchronous_standby_names'), \
         AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND active_pid = pid) \
     ORDER BY application_name";
 
-pub(super) fn replication() -> Read<Option<Replication>> {
-    Read::new(QUERY.to_owned(), Parameters::default(), |rows| {
-        read(&rows).map(Some).map_err(StoreError::unavailable)
-    })
+/// The query for the standbys, in a form that the database answers.
+pub(super) struct StandbysQuery(String);
+
+impl StandbysQuery {
+    pub(super) async fn choose(connection: &mut Connection) -> Result<Self, Failure> {
+        for text in [QUERY.to_owned(), QUERY.replace("pg_current_wal_lsn()", "sent_lsn")] {
+            if withheld::rows(connection, &text).await?.is_some() {
+                return Ok(Self(text));
+            }
+        }
+        Ok(Self("SELECT WHERE false".to_owned()))
+    }
+
+    /// The answer is `None` if the database tells nothing about its standbys.
+    pub(super) fn read(&self) -> Read<Option<Replication>> {
+        Read::new(self.0.clone(), Parameters::default(), |rows| {
+            (!rows.is_empty()).then(|| read(&rows)).transpose().map_err(StoreError::unavailable)
+        })
+    }
 }
 
 fn read(rows: &[Row]) -> Result<Replication, tokio_postgres::Error> {
@@ -51,9 +69,31 @@ fn synchronous_count(names: &str) -> u32 {
     count.and_then(|count| count.parse().ok()).unwrap_or((!names.trim().is_empty()).into())
 }
 
+/// Whether the standbys with the `connected` names are too few for this `synchronous_standby_names`.
+pub(super) fn lacks_standbys(setting: &str, connected: &[String]) -> bool {
+    // Every second part is quoted.
+    let wanted = Vec::from_iter(setting.split('"').enumerate().flat_map(|(index, part)| {
+        part.split(move |it: char| index % 2 == 0 && (it.is_whitespace() || "(,)".contains(it)))
+    }));
+    let is_wanted =
+        |name: &&String| wanted.iter().any(|it| *it == "*" || it.eq_ignore_ascii_case(name));
+    connected.iter().filter(is_wanted).count() < synchronous_count(setting) as usize
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_standbys_that_the_setting_names_count() {
+        let connected = ["west", "db 2"].map(str::to_owned);
+        for enough in ["", "*", "north, West", "ANY 2(west,\"db 2\")", "2 (*)"] {
+            assert!(!lacks_standbys(enough, &connected), "{enough}");
+        }
+        for too_few in ["north", "db", "FIRST 2 (west, north)", "ANY 3 (*)"] {
+            assert!(lacks_standbys(too_few, &connected), "{too_few}");
+        }
+    }
 
     #[test]
     fn the_setting_says_how_many_standbys_a_commit_needs() {

@@ -6,17 +6,24 @@ use base::clock::wall_time;
 use base::digest::Digest;
 use node::peers::{Contact, SITES_LEVEL};
 use prose::duration::{precise, rounded};
-use store::site::{Database, Phase, SiteName};
+use store::site::{Database, Phase, Site, SiteName};
+use store::survey::Survey;
 use store::{AuditEntry, Member, SiteReader, Sites};
 use telemetry::audit::{Event, action};
+use tokio::time::{Instant, sleep};
 
+use super::checks::{self, sentence};
 use super::say;
-use crate::config::site::{Change, Guard, Named, OTHER_SITE, TakeOver};
+use crate::cli::page::printable;
+use crate::config::site::{Change, Guard, HandOver, Named, OTHER_SITE, TakeOver};
 
 /// How long the standby may take to show a change.
 const REPLAY_TIME: Duration = Duration::from_secs(15);
 /// Longer than the default of `functions.drainTimeout`.
 const DRAIN_TIME: Duration = Duration::from_secs(90);
+/// A site counts as stopped after this time without a commit. It is two leases, because a busy node may renew its own late.
+const SILENCE_MIN: Duration = Duration::from_secs(8);
+const PAUSE: Duration = Duration::from_millis(200);
 
 /// The databases that a command changes.
 struct Target {
@@ -25,21 +32,39 @@ struct Target {
     draining: Sites,
     /// The own one, as it was before the command.
     before: Database,
+    /// Its hosts at that time.
+    own: Survey,
 }
 
 impl Target {
     async fn open(Change { timeout, databases }: &Change) -> Result<Self, String> {
         let (own, other) = (databases.own()?, databases.sites.other()?);
-        let before = SiteReader::new(&own).read().await;
-        let before = before.map_err(|error| format!("--store {own}: {error}"))?;
+        let survey = Survey::of(&own).await;
+        let before = survey.database.clone().map_err(|error| format!("--store {own}: {error}"))?;
         let sites = |patience| Sites::new(&own, other.as_ref(), timeout.unwrap_or(patience));
-        Ok(Self { sites: sites(REPLAY_TIME), draining: sites(DRAIN_TIME), before })
+        Ok(Self { sites: sites(REPLAY_TIME), draining: sites(DRAIN_TIME), before, own: survey })
+    }
+}
+
+async fn survey_other(change: &Change) -> Result<Option<Survey>, String> {
+    let Some(other) = change.databases.sites.other()? else { return Ok(None) };
+    Ok(Some(Survey::of(&other).await))
+}
+
+fn refuse(cause: Option<String>) -> Result<(), String> {
+    cause.map_or(Ok(()), |cause| Err(format!("{}; nothing was changed", printable(&cause))))
+}
+
+fn warn(cause: Option<String>) {
+    if let Some(cause) = cause {
+        say(&format!("Warning: {}", printable(&sentence(&cause))));
     }
 }
 
 pub(super) async fn init(asked: &Named) -> Result<(), String> {
     let name = asked.own_name()?;
-    let Target { mut sites, before, .. } = Target::open(&asked.change).await?;
+    let Target { mut sites, before, own, .. } = Target::open(&asked.change).await?;
+    refuse(checks::commits(&own))?;
     let are_upgraded = |members: &[Member]| match running(members, |it| it.is_below(SITES_LEVEL)) {
         Some(old) => Err(format!("upgrade all nodes first; these do not know of sites: {old}")),
         None => Ok(()),
@@ -65,7 +90,8 @@ pub(super) async fn init(asked: &Named) -> Result<(), String> {
 }
 
 pub(super) async fn guard(asked: &Guard) -> Result<(), String> {
-    let Target { mut sites, before, .. } = Target::open(&asked.change).await?;
+    let Target { mut sites, before, own, .. } = Target::open(&asked.change).await?;
+    refuse(checks::commits(&own))?;
     let active = before.site.as_ref().map_or("", |site| site.active.as_str());
     let entry = |detail: &str| audit_entry(action::SET_SITE_GUARD, active, detail.to_owned());
     let Some(span) = asked.span.0 else {
@@ -86,6 +112,9 @@ pub(super) async fn guard(asked: &Guard) -> Result<(), String> {
             "a guard would stop these nodes; restart them with --site and --other-site first: {blind}"
         ));
     }
+    let other = survey_other(&asked.change).await?;
+    refuse(other.as_ref().and_then(|other| checks::replay(other, checks::lag_max(span))))?;
+    warn(other.as_ref().and_then(|other| checks::long_queries(other, span)));
     sites.guard(span, entry(&precise(span))).await?;
     let span = precise(span);
     say(&format!(
@@ -99,9 +128,20 @@ pub(super) async fn guard(asked: &Guard) -> Result<(), String> {
     Ok(())
 }
 
-pub(super) async fn hand_over(asked: &Named) -> Result<(), String> {
-    let Target { mut sites, mut draining, before } = Target::open(&asked.change).await?;
+pub(super) async fn hand_over(HandOver { force, named: asked }: &HandOver) -> Result<(), String> {
+    let Target { mut sites, mut draining, before, own } = Target::open(&asked.change).await?;
     let to = receiver(asked.name.as_ref(), asked.change.databases.sites.name.as_ref(), &before)?;
+    let other = survey_other(&asked.change).await?;
+    // After the promotion, a repeated command only reads.
+    if let Some((site, other)) = before.site.as_ref().zip(other.as_ref())
+        && (site.phase == Phase::Working || other.is_standby())
+    {
+        refuse(checks::commits(&own))?;
+        if !is_giver(to, site) {
+            refuse(checks::replay(other, asked.change.timeout.unwrap_or(REPLAY_TIME)))?;
+            check_receiver(to, other, *force)?;
+        }
+    }
     let from = before.site.as_ref().map_or("", |site| site.active.as_str());
     let entry = audit_entry(action::HAND_OVER_SITE, to.as_str(), format!("from {from}"));
     if sites.hand_over(to, entry).await?.phase == Phase::Working {
@@ -113,26 +153,50 @@ pub(super) async fn hand_over(asked: &Named) -> Result<(), String> {
     say(&format!(
         "The work goes to {to}. Waiting until all nodes have left, and the standby shows that."
     ));
-    if !is_known(to, &before, &asked.change).await {
+    let is_seen = other.is_some_and(|other| checks::waiting(&other, to).next().is_some());
+    let has_worked = before.site.as_ref().is_some_and(|site| site.previous.as_ref() == Some(to));
+    if !is_seen && !has_worked {
         say(&format!(
             "Check the name {to} before you promote: no node with it is seen to wait, though a pooler may hide them. If it is wrong, run this command again with the right one."
         ));
     }
     draining.finish_hand_over().await?;
-    say(&format!(
-        "The standby has everything, so promote now. The nodes of {to} start by themselves."
-    ));
+    say(&format!("The standby has everything, so promote now. {}", next_step(to, is_seen)));
     Ok(())
 }
 
-/// Whether a site has worked before, or its nodes are seen to wait. Otherwise nothing could check its name.
-async fn is_known(name: &SiteName, before: &Database, change: &Change) -> bool {
-    if before.site.as_ref().is_some_and(|site| site.previous.as_ref() == Some(name)) {
-        return true;
+/// Whether this site has worked on the database until now.
+fn is_giver(name: &SiteName, site: &Site) -> bool {
+    match site.phase {
+        Phase::Working => site.active == *name,
+        _ => site.was_given_up_by(name),
     }
-    let Ok(Some(other)) = change.databases.sites.other() else { return false };
-    let mut reader = SiteReader::new(&other);
-    reader.read().await.is_ok_and(|standby| standby.waiting.contains(name))
+}
+
+fn check_receiver(name: &SiteName, site: &Survey, force: bool) -> Result<(), String> {
+    let causes =
+        [checks::promotion(site), checks::starts(site, name), checks::differences(site, name)];
+    for cause in causes {
+        match force {
+            true => warn(cause),
+            false => refuse(cause.map(|cause| format!("{cause}; --force goes on despite that")))?,
+        }
+    }
+    let is_unseen = site.is_standby() && checks::waiting(site, name).next().is_none();
+    warn(is_unseen.then(|| {
+        format!(
+            "no node of {name} is seen to wait on {}, and no site works until one runs",
+            site.address
+        )
+    }));
+    Ok(())
+}
+
+fn next_step(name: &SiteName, are_nodes_seen: bool) -> String {
+    match are_nodes_seen {
+        true => format!("The nodes of {name} start by themselves."),
+        false => format!("No node of {name} is seen to wait, so make sure that they run."),
+    }
 }
 
 /// The site that a hand-over is for. `own` is `--site`.
@@ -158,11 +222,22 @@ fn receiver<'n>(
 
 pub(super) async fn take_over(asked: &TakeOver) -> Result<(), String> {
     let name = asked.named.own_name()?;
-    let Target { mut sites, .. } = Target::open(&asked.named.change).await?;
-    let Some(plan) = sites.plan_take_over(name, asked.other_site_is_stopped).await? else {
+    let Target { mut sites, before, own, .. } = Target::open(&asked.named.change).await?;
+    refuse(checks::promotion(&own).map(|cause| format!("{cause}; then promote it")))?;
+    refuse(checks::commits(&own))?;
+    // Both may wait for a site that does not answer.
+    let (plan, rival) = tokio::join!(
+        sites.plan_take_over(name, asked.other_site_is_stopped),
+        working_rival(asked, name, &before)
+    );
+    let Some(plan) = plan? else {
         say(&format!("{name} is the active site already."));
         return Ok(());
     };
+    refuse(rival)?;
+    // Nodes can be corrected afterwards, and no site works meanwhile anyway.
+    warn(checks::starts(&own, name));
+    warn(checks::differences(&own, name));
     let from = plan.from.clone();
     if let Some(age) = plan.last_commit_age.map(rounded) {
         say(&format!(
@@ -181,12 +256,46 @@ pub(super) async fn take_over(asked: &TakeOver) -> Result<(), String> {
     let entry = AuditEntry { time: wall_time().after(plan.wait).0, ..entry };
     let generation = sites.take_over(plan, entry).await?.generation;
     say(&format!(
-        "{name} is the active site, with generation {generation}. Its nodes start by themselves."
+        "{name} is the active site, with generation {generation}. {}",
+        next_step(name, before.waiting.contains(name))
     ));
     say(&format!(
         "Before you rewind the database of {from}, `steadfast site lost --old URL` lists what only it has."
     ));
     Ok(())
+}
+
+/// Says so if the nodes of the other site are seen to commit, and the wait of the take-over would not outlast them.
+async fn working_rival(asked: &TakeOver, name: &SiteName, own: &Database) -> Option<String> {
+    let site = own.site.as_ref().filter(|_| !own.is_standby)?;
+    let address = asked.named.change.databases.sites.other().ok()??;
+    let mut reader = SiteReader::new(&address);
+    let first = reader.read().await.ok().filter(|it| !it.is_standby)?;
+    // The guard may have been changed there after the replication broke.
+    let obeyed = first.site.as_ref().filter(|it| it.id == site.id)?.guard_in_force();
+    if obeyed.zip(site.guard_for_take_over(name)).is_some_and(|(obeyed, wait)| obeyed <= wait) {
+        return None;
+    }
+    // The lease of a node that was just killed holds, too. Only a further commit proves that it runs.
+    let is_new = |it: &&Member| {
+        !first.members.iter().any(|old| (old.id, old.commits) == (it.id, it.commits))
+    };
+    let deadline = Instant::now() + SILENCE_MIN.saturating_sub(first.last_commit_age?);
+    loop {
+        let members = reader.read().await.ok()?.members;
+        if let Some(Member { name: node, .. }) =
+            members.iter().filter(|it| checks::is_node(it)).find(is_new)
+        {
+            return Some(format!(
+                "the other site is not stopped: its node {node} commits to {address}, and both sites would run the same tasks; \
+                 stop its nodes, or keep its work and make this database its standby again"
+            ));
+        }
+        if Instant::now() >= deadline || members.is_empty() {
+            return None;
+        }
+        sleep(PAUSE).await;
+    }
 }
 
 /// The names of the members that run and are meant. `None` if there are none.

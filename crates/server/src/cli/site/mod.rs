@@ -1,10 +1,14 @@
 //! `steadfast site`: which of two sites works (docs/operate/second-site.md). The commands need no node: they use the databases.
 //!
 //! - [`status`]: shows both sites. [`change`]: `init`, `guard`, `hand-over` and `take-over`.
+//! - [`checks`]: what would make a change fail. [`problems`]: what is wrong in a reading of [`both`] sites.
 //! - [`lost`]: what an unplanned switch has lost.
 
+mod both;
 mod change;
+mod checks;
 mod lost;
+mod problems;
 mod status;
 
 use std::io::{Write as _, stdout};

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use prose::duration::{precise, rounded};
 use store::site::{Database, GuardState, Phase, Site};
-use store::{Member, PostgresAddress, SiteReader};
+use store::survey::Survey;
+use tokio::time::{Instant, sleep};
 
+use super::both::Both;
 use super::say;
 use crate::cli::NEEDS_ATTENTION;
 use crate::cli::json::{self, Json, object};
@@ -15,38 +17,21 @@ use crate::cli::words::{counted, of_millis, rfc_3339};
 use crate::config::TextOrJson;
 use crate::config::site::Status;
 
-/// One site's database.
-struct Side {
-    address: String,
-    read: Result<Database, String>,
-}
-
-impl Side {
-    async fn read(address: &PostgresAddress) -> Self {
-        Self { address: address.to_string(), read: SiteReader::new(address).read().await }
-    }
-
-    fn is_standby(&self) -> bool {
-        self.read.as_ref().is_ok_and(|database| database.is_standby)
-    }
-}
-
-struct Both {
-    own: Side,
-    other: Option<Side>,
-}
+/// How long a site may be silent. A busy node may renew its lease late, and one that cannot start says why only between its attempts.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
+const PAUSE: Duration = Duration::from_millis(300);
 
 pub(super) async fn status(asked: &Status, look: Look) -> Result<ExitCode, String> {
     let (own, other) = (asked.databases.own()?, asked.databases.sites.other()?);
-    let mut both = Both { own: Side::read(&own).await, other: None };
-    if let Some(other) = &other {
-        both.other = Some(Side::read(other).await);
-        // The standby comes last, so that commits between the two reads do not look like a lag.
-        if both.own.is_standby() {
-            both.own = Side::read(&own).await;
+    let deadline = Instant::now() + SILENCE_MAX;
+    let both = loop {
+        let both = Both::read(&own, other.as_ref()).await;
+        if !both.is_silent() || Instant::now() >= deadline {
+            break both;
         }
-    }
-    if let (Err(error), None) = (&both.own.read, both.databases().next()) {
+        sleep(PAUSE).await;
+    };
+    if let (Err(error), None) = (&both.own.database, both.databases().next()) {
         return Err(format!("--store {own}: {error}"));
     }
     match asked.output {
@@ -57,96 +42,6 @@ pub(super) async fn status(asked: &Status, look: Look) -> Result<ExitCode, Strin
 }
 
 impl Both {
-    fn sides(&self) -> impl Iterator<Item = (&'static str, &Side)> {
-        let other = self.other.as_ref().map(|other| ("Other site", other));
-        [("This site", &self.own)].into_iter().chain(other)
-    }
-
-    fn databases(&self) -> impl Iterator<Item = &Database> {
-        self.sides().filter_map(|(_, side)| side.read.as_ref().ok())
-    }
-
-    /// The newer of the two rows, with its database.
-    fn newest(&self) -> Option<(&Site, &Database)> {
-        let rows = self.databases().filter_map(|it| Some((it.site.as_ref()?, it)));
-        rows.max_by_key(|(site, it)| {
-            (site.generation, site.phase != Phase::Superseded, !it.is_standby, site.revision)
-        })
-    }
-
-    /// The age of the standby's last commit, if it lacks a later one. `None` unless there are a primary and a standby.
-    fn lag(&self) -> Option<Duration> {
-        let primary = self.databases().find(|it| !it.is_standby)?;
-        let standby = self.databases().find(|it| it.is_standby)?;
-        let is_shown = |member: &Member| {
-            standby.members.iter().any(|it| it.id == member.id && it.commits >= member.commits)
-        };
-        let revision = |database: &Database| database.site.as_ref().map(|site| site.revision);
-        let has_all =
-            primary.members.iter().all(is_shown) && revision(standby) >= revision(primary);
-        if has_all { Some(Duration::ZERO) } else { standby.last_commit_age }
-    }
-
-    fn problems(&self) -> Vec<String> {
-        let unread = self.sides().filter(|(_, side)| side.read.is_err());
-        let unread = unread.map(|(_, side)| {
-            format!("{} cannot be read; see `steadfast runbook lost-site`.", side.address)
-        });
-        let mut problems = Vec::from_iter(unread);
-        let Some((Site { active, phase, id, .. }, _)) = self.newest() else { return problems };
-        let is_unread = !problems.is_empty();
-        if let Some(span) =
-            self.newest().and_then(|(site, _)| site.guard_in_force()).filter(|_| is_unread)
-        {
-            problems.push(format!(
-                "Without its standby, the guard stops {active} after {}.",
-                precise(span)
-            ));
-        }
-        if self.databases().any(|it| it.site.as_ref().is_some_and(|site| site.id != *id)) {
-            problems.push(
-                "The databases belong to different clusters; correct --other-site.".to_owned(),
-            );
-        } else if self.databases().any(|it| it.site.is_none()) {
-            problems.push("Only one of the databases has sites; check both URLs with their schemas, and the replication.".to_owned());
-        } else if self.other.as_ref().is_some_and(|other| {
-            other.address == self.own.address && other.is_standby() == self.own.is_standby()
-        }) {
-            problems.push(
-                "--store and --other-site name the same database; correct one of them.".to_owned(),
-            );
-        } else if self.databases().filter(|it| !it.is_standby).count() > 1 {
-            problems.push(format!(
-                "Both databases accept writes, so {active} has no standby; see `steadfast runbook lost-site`."
-            ));
-        }
-        let is_held = |it: &Database| {
-            let guard = it.site.as_ref().and_then(Site::guard_in_force);
-            !it.is_standby
-                && it.waiting.contains(active)
-                && guard.zip(self.lag()).is_some_and(|(guard, lag)| lag > guard / 2)
-        };
-        if self.databases().any(is_held) {
-            problems.push(format!("The guard stops {active}, because the standby is behind; see `steadfast runbook lost-site`."));
-        }
-        if *phase == Phase::Working
-            && self.databases().filter(|it| it.is_standby).count() == 1
-            && self.databases().count() == 2
-        {
-            // The nodes of the active site belong to the primary, and all others to the standby.
-            let misplaced = self.databases().flat_map(|it| {
-                it.waiting.iter().filter(move |name| (*name == active) == it.is_standby)
-            });
-            problems.extend(misplaced.map(|name| {
-                format!("Nodes with --site {name} wait on the database of another site; correct their --site or --store.")
-            }));
-        }
-        if matches!(phase, Phase::HandingOver | Phase::Withdrawn) {
-            problems.push("A hand-over has not ended. If its last run has said \"promote now\", promote the standby, and start its nodes. Otherwise run `steadfast site hand-over` again.".to_owned());
-        }
-        problems
-    }
-
     fn lines(&self, look: Look) -> Vec<String> {
         let row = |name: &str, text: &str| format!("{name:<12}{}", printable(text));
         let mut lines = match self.newest() {
@@ -158,14 +53,19 @@ impl Both {
             None => vec![look.bold("The database has no sites; `steadfast site init` adds them.")],
         };
         lines.extend(self.lag().map(|lag| row("Lag", &rounded(lag))));
-        for (name, side) in self.sides() {
-            let state = side.read.as_ref().map_or_else(Clone::clone, state);
+        for (name, side) in ["This site", "Other site"].into_iter().zip(self.sides()) {
+            let state = side.database.as_ref().map_or_else(Clone::clone, state);
             lines.extend([row(name, &side.address), row("", &state)]);
         }
         if self.other.is_none() {
             lines.push(row("Other site", "not read; add --other-site URL"));
         }
-        lines.extend(self.problems().iter().map(|problem| format!("{} {problem}", look.red("!"))));
+        lines.extend(
+            self.problems()
+                .iter()
+                .map(|problem| format!("{} {}", look.red("!"), printable(problem))),
+        );
+        lines.extend(self.warnings().iter().map(|warning| row("Warning", warning)));
         lines
     }
 
@@ -182,6 +82,7 @@ impl Both {
             "thisSite": side_json(&self.own),
             "otherSite": self.other.as_ref().map(side_json),
             "problems": self.problems(),
+            "warnings": self.warnings(),
         }
     }
 }
@@ -210,12 +111,12 @@ fn state(database: &Database) -> String {
     Vec::from_iter(parts.into_iter().flatten().chain(waiting)).join("; ")
 }
 
-fn side_json(side: &Side) -> Json {
-    let database = side.read.as_ref().ok();
+fn side_json(side: &Survey) -> Json {
+    let database = side.database.as_ref().ok();
     let site = database.and_then(|it| it.site.as_ref());
     object! {
         "database": side.address,
-        "error": side.read.as_ref().err(),
+        "error": side.database.as_ref().err(),
         "isStandby": database.map(|it| it.is_standby),
         "active": site.map(|site| site.active.as_str()),
         "generation": site.map(|site| site.generation),

@@ -1,22 +1,19 @@
 //! TLS to the database, with the checks that `sslmode` asks for (docs/operate/postgresql-url.md#tls).
 
-mod certificate;
 mod files;
 mod refusal;
 mod settings;
-mod signatures;
-mod verifier;
 
 use std::error::Error;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use rustls::sign::SingleCertAndKey;
-use rustls::{AlertDescription, ClientConfig, SupportedProtocolVersion};
+use rustls::{AlertDescription, SupportedProtocolVersion};
 use tokio_postgres_rustls::MakeRustlsConnect;
+use trust::{Authorities, HostCheck, Verifier};
 
 use self::files::{Identity, Roots};
-use self::verifier::Verifier;
 
 const NOTHING_IN_COMMON: &str = "the database needs TLS 1.2 or 1.3 within ssl_min_protocol_version \
     and ssl_max_protocol_version, a key with RSA, ECDSA or Ed25519 (not RSA-PSS), and its default \
@@ -53,18 +50,11 @@ impl TlsSettings {
     /// In words, with the name of the parameter.
     pub(super) fn connector(&self) -> Result<MakeRustlsConnect, String> {
         let verifier = match self.verify {
-            Verify::Nothing => Verifier::new(Verify::Nothing, Vec::new(), Vec::new()),
-            verify => {
-                let revoked = self.revoked.as_deref().map(files::revocation_lists).transpose()?;
-                Verifier::new(verify, self.roots.read()?, revoked.unwrap_or_default())
-            }
+            Verify::Nothing => Verifier::Anybody,
+            Verify::Issuer => Verifier::SignedBy(self.authorities()?, HostCheck::Off),
+            Verify::IssuerAndHost => Verifier::SignedBy(self.authorities()?, HostCheck::AsPsql),
         };
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&self.versions)
-            .map_err(|error| error.to_string())?
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier));
+        let config = verifier.into_config(&self.versions).map_err(|error| error.to_string())?;
         let mut config = match self.identity.as_ref().map(|identity| (identity, identity.read())) {
             Some((_, Ok(key))) => {
                 config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key)))
@@ -79,6 +69,11 @@ impl TlsSettings {
         Ok(MakeRustlsConnect::new(config))
     }
 
+    fn authorities(&self) -> Result<Authorities, String> {
+        let revoked = self.revoked.as_deref().map(files::revocation_lists).transpose()?;
+        Ok(Authorities::new(self.roots.read()?).with_revoked(revoked.unwrap_or_default()))
+    }
+
     /// Whether `sslmode=prefer` may go on without TLS. Who names a CA expects a check.
     pub(super) fn is_optional(&self) -> bool {
         self.verify == Verify::Nothing
@@ -87,11 +82,11 @@ impl TlsSettings {
     /// The cause and what to do, if a connection has failed because of TLS. `text` describes the error.
     pub(super) fn explain(&self, error: &tokio_postgres::Error, text: &str) -> Option<String> {
         let advice = match cause(error) {
-            Some(rustls::Error::General(refusal)) if self.is_optional() => {
-                return Some(refusal.clone());
+            Some(rustls::Error::InvalidCertificate(why)) if self.is_optional() => {
+                return Some(refusal::explain(why));
             }
-            Some(rustls::Error::General(refusal)) => {
-                return Some(format!("{refusal}; {}", self.roots));
+            Some(rustls::Error::InvalidCertificate(why)) => {
+                return Some(format!("{}; {}", refusal::explain(why), self.roots));
             }
             Some(rustls::Error::AlertReceived(
                 AlertDescription::HandshakeFailure

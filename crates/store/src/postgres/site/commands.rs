@@ -103,7 +103,7 @@ impl Sites {
         let site =
             row::write(&mut connection, None, Site::new(Uuid::new_v4(), name.clone())).await?;
         row::audit(&mut connection, &audit).await?;
-        connection.commit().await?;
+        row::commit(&mut connection).await?;
         Ok(site)
     }
 

@@ -55,14 +55,21 @@ pub struct SiteGate {
 
 impl SiteGate {
     pub fn new(address: &PostgresAddress, name: SiteName, other: Option<&PostgresAddress>) -> Self {
+        let mut own = SiteReader::of_node(address);
+        own.announce(&name, "");
         Self {
             address: address.clone(),
-            own: SiteReader::of_node(address, Some(&name)),
-            other: other.map(|other| (other.clone(), SiteReader::of_node(other, None))),
+            own,
+            other: other.map(|other| (other.clone(), SiteReader::of_node(other))),
             name,
             passed: None,
             placement: Placement::default(),
         }
+    }
+
+    /// Each later check shows this text in `pg_stat_activity`, without its stars. `steadfast site` reads it there.
+    pub fn announce(&mut self, notice: &str) {
+        self.own.announce(&self.name, notice);
     }
 
     /// Whether the node may join now. It reads the other site only if its own database names the site of this node.

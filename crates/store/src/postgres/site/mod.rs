@@ -1,10 +1,12 @@
 //! The rules of [`crate::site`] on real databases (docs/internals/sites.md).
 
 mod commands;
+mod condition;
 mod gate;
 pub mod lost;
 mod reader;
 pub(super) mod row;
+pub mod survey;
 mod take_over;
 pub(super) mod watch;
 

@@ -3,17 +3,19 @@
 use std::time::Duration;
 
 use tokio::task::JoinSet;
+use uuid::Uuid;
 
 use super::row;
+use crate::lease::Member;
 use crate::postgres::address::PostgresAddress;
 use crate::postgres::connection::{Connection, Purpose, within};
 use crate::postgres::failure::Failure;
 use crate::postgres::schema::{self, Found};
 use crate::postgres::view::{self, Views};
+use crate::postgres::withheld;
 use crate::site::{Database, SiteName};
 
-const LAST_COMMIT_AGE: &str = "(SELECT (extract(epoch FROM clock_timestamp() \
-    - greatest(max(at), pg_last_xact_replay_timestamp())) * 1000)::bigint FROM nodes)";
+const NOBODY: &str = "ARRAY[]::text[]";
 
 /// After this time without an answer, a connection that was kept is replaced. A short break of the network must not use a guard up.
 const KEPT_TIME: Duration = Duration::from_secs(2);
@@ -24,35 +26,47 @@ pub struct SiteReader {
     hosts: Vec<Option<Host>>,
     /// The beginning of each statement.
     comment: String,
-    /// The column with [`Database::waiting`].
-    waiting: String,
+    /// The column with [`Database::waiting`], if this reader asks for it.
+    waiting: Option<String>,
 }
 
 struct Host {
     connection: Connection,
     has_sites: bool,
+    /// [`Database::last_commit_age`] and [`Database::waiting`], as far as this host tells them.
+    details: String,
+    /// The members whose lease held at the last reading.
+    leased: Vec<Uuid>,
+}
+
+/// A query for the site and the notice of each node that waits. A standby takes no writes, so such a node can only be known by the
+/// text of its last statement.
+pub(super) fn waiting_nodes(schema: &str) -> String {
+    let pattern = format!(r"^/\* site ([\w.-]+) waits in {schema} \*/(?: /\* ([^*]+) \*/)?");
+    format!(
+        "SELECT DISTINCT parts[1] AS name, parts[2] FROM pg_stat_activity, regexp_match(query, $p${pattern}$p$) AS parts \
+         WHERE parts IS NOT NULL AND datname = current_database() AND state_change > now() - interval '10 s'"
+    )
 }
 
 impl SiteReader {
     pub fn new(address: &PostgresAddress) -> Self {
-        // A standby takes no writes, so a node that waits there can only be known by the text of its last statement.
-        let pattern = format!(r"^/\* site ([\w.-]+) waits in {} \*/", address.schema);
-        let waiting = format!(
-            "ARRAY(SELECT DISTINCT name FROM pg_stat_activity, substring(query, $p${pattern}$p$) AS name \
-             WHERE name IS NOT NULL AND datname = current_database() AND state_change > now() - interval '10 s')"
-        );
-        Self { waiting, ..Self::of_node(address, None) }
+        let nodes = waiting_nodes(&address.schema);
+        let waiting = Some(format!("ARRAY(SELECT DISTINCT name FROM ({nodes}) AS waiting)"));
+        Self { waiting, ..Self::of_node(address) }
     }
 
-    /// A node does not ask who waits. It says so if it `waits` itself.
-    pub(super) fn of_node(address: &PostgresAddress, waits: Option<&SiteName>) -> Self {
-        let comment = waits.map(|name| format!("/* site {name} waits in {} */ ", address.schema));
-        Self {
-            address: address.clone(),
-            hosts: address.hosts().map(|_| None).collect(),
-            comment: comment.unwrap_or_default(),
-            waiting: "ARRAY[]::text[]".to_owned(),
-        }
+    /// A node does not ask who waits.
+    pub(super) fn of_node(address: &PostgresAddress) -> Self {
+        let hosts = address.hosts().map(|_| None).collect();
+        Self { address: address.clone(), hosts, comment: String::new(), waiting: None }
+    }
+
+    /// Each later reading shows this node among the [`waiting_nodes`].
+    pub(super) fn announce(&mut self, site: &SiteName, notice: &str) {
+        // Without a star, no text can end a comment or begin one.
+        let (schema, notice) = (&self.address.schema, notice.replace(['*', '\0'], ""));
+        self.comment = format!("/* site {site} waits in {schema} */ /* {notice} */ ");
     }
 
     /// Of several hosts, it returns the one with the highest generation, and then a primary.
@@ -74,7 +88,11 @@ impl SiteReader {
             let (comment, waiting) = (self.comment.clone(), self.waiting.clone());
             let limit = limit.unwrap_or_else(|| address.connect_timeout(index));
             reading.spawn(async move {
-                (index, within(limit, read_host(&address, index, kept, &comment, &waiting)).await)
+                (
+                    index,
+                    within(limit, read_host(&address, index, kept, &comment, waiting.as_deref()))
+                        .await,
+                )
             });
             all.push(Err("the reading was cancelled".to_owned()));
         }
@@ -89,6 +107,15 @@ impl SiteReader {
             };
         }
         all
+    }
+
+    /// `None` if the last reading of that host has failed.
+    pub(super) fn connection(&mut self, index: usize) -> Option<&mut Connection> {
+        self.hosts[index].as_mut().map(|host| &mut host.connection)
+    }
+
+    pub(super) fn has_seen_lease_of(&self, member: &Member) -> bool {
+        self.hosts.iter().flatten().any(|host| host.leased.contains(&member.id))
     }
 
     pub(super) fn disconnect(&mut self) {
@@ -112,27 +139,35 @@ async fn read_host(
     index: usize,
     kept: Option<Host>,
     comment: &str,
-    waiting: &str,
+    waiting: Option<&str>,
 ) -> Result<(Host, Database), Failure> {
     // The database may have restarted since the last reading.
     if let Some(mut host) = kept
-        && let Ok(database) = within(KEPT_TIME, host.read(&address.schema, comment, waiting)).await
+        && let Ok(database) = within(KEPT_TIME, host.read(&address.schema, comment)).await
     {
         return Ok((host, database));
     }
     let connection = Connection::open_host(address, index, Purpose::Point).await?;
-    let mut host = Host { connection, has_sites: false };
-    let database = host.read(&address.schema, comment, waiting).await?;
+    let mut host = Host::new(connection, waiting).await?;
+    let database = host.read(&address.schema, comment).await?;
     Ok((host, database))
 }
 
 impl Host {
-    async fn read(
-        &mut self,
-        schema: &str,
-        comment: &str,
-        waiting: &str,
-    ) -> Result<Database, Failure> {
+    async fn new(mut connection: Connection, waiting: Option<&str>) -> Result<Self, Failure> {
+        let replayed =
+            withheld::or(&mut connection, "pg_last_xact_replay_timestamp()", "NULL").await?;
+        let waiting = match waiting {
+            Some(column) => withheld::or(&mut connection, column, NOBODY).await?,
+            None => NOBODY,
+        };
+        let details = format!(
+            "(SELECT (extract(epoch FROM clock_timestamp() - greatest(max(at), {replayed})) * 1000)::bigint FROM nodes), {waiting}"
+        );
+        Ok(Self { connection, has_sites: false, details, leased: Vec::new() })
+    }
+
+    async fn read(&mut self, schema: &str, comment: &str) -> Result<Database, Failure> {
         let mut has_tables = self.has_sites;
         if !has_tables && let Found::Ours(_) = schema::inspect(&mut self.connection, schema).await?
         {
@@ -140,7 +175,7 @@ impl Host {
         }
         let site = if self.has_sites { row::SITE } else { "NULL::text[]" };
         let columns = match has_tables {
-            true => format!("{}, {site}, {LAST_COMMIT_AGE}, {waiting}", view::results()),
+            true => format!("{}, {site}, {}", view::results(), self.details),
             false => String::new(),
         };
         // One statement: what it shows was there while the database was in recovery, if it says so.
@@ -158,6 +193,8 @@ impl Host {
                 database.waiting = names.into_iter().flat_map(str::parse).collect();
             }
         }
+        self.leased =
+            database.members.iter().filter(|it| it.holds_lease()).map(|it| it.id).collect();
         Ok(database)
     }
 }

@@ -20,6 +20,8 @@ pub(in crate::postgres) const SITE: &str = "(SELECT ARRAY[id::text, active, prev
 pub(in crate::postgres) const GUARD: &str =
     "coalesce((SELECT guard_ms FROM site WHERE guard_state <> 'paused'), 0)";
 
+const COMMIT_TIME: Duration = Duration::from_secs(20);
+
 const PHASES: [(Phase, &str); 4] = [
     (Phase::Working, "working"),
     (Phase::HandingOver, "handing over"),
@@ -58,7 +60,9 @@ fn from_texts(texts: &[Option<&str>]) -> Option<Site> {
 }
 
 /// The table must exist.
-pub(super) async fn read(connection: &mut Connection) -> Result<Option<Site>, Failure> {
+pub(in crate::postgres) async fn read(
+    connection: &mut Connection,
+) -> Result<Option<Site>, Failure> {
     let rows = connection.query(&format!("SELECT {SITE}"), &[]).await?;
     rows.first().map_or(Ok(None), |row| parse(row, 0))
 }
@@ -67,6 +71,16 @@ pub(super) async fn read(connection: &mut Connection) -> Result<Option<Site>, Fa
 pub(super) async fn begin(connection: &mut Connection) -> Result<(), Failure> {
     connection.begin().await?;
     connection.execute("SET LOCAL idle_in_transaction_session_timeout = '10s'").await
+}
+
+/// The database would wait for a synchronous standby without a limit.
+pub(super) async fn commit(connection: &mut Connection) -> Result<(), Failure> {
+    tokio::time::timeout(COMMIT_TIME, connection.commit()).await.map_err(|_| {
+        Failure::Other(format!(
+            "the commit has not ended within {COMMIT_TIME:?}, as when a standby of synchronous_standby_names is away; it may \
+             still take effect, so see `steadfast site status`"
+        ))
+    })?
 }
 
 /// Opens a transaction in which nobody else changes the row or joins, and reads the row.
@@ -124,7 +138,7 @@ pub(super) async fn change(
             audit(connection, entry).await?;
         }
     }
-    connection.commit().await.map(|()| written)
+    commit(connection).await.map(|()| written)
 }
 
 /// Appends to the audit log, with a seat that no node has.

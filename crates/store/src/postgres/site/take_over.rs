@@ -2,18 +2,16 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::commands::{CHANGED, NO_SITES, Sites, check_name};
 use super::{lost, row};
 use crate::audit::AuditEntry;
+use crate::lease::Lease;
+use crate::postgres::connection::Connection;
 use crate::postgres::failure::Failure;
-use crate::postgres::open;
+use crate::postgres::{open, withheld};
 use crate::site::{Phase, Site, SiteName, Wait};
-
-/// Whether a node has just committed to this very database, and not to the one that it has replayed.
-const IS_IN_USE: &str = "SELECT EXISTS (SELECT FROM nodes WHERE at > now() - interval '5 s' \
-    AND at > coalesce(pg_last_xact_replay_timestamp() + interval '1 s', pg_postmaster_start_time()))";
 
 /// A take-over that nothing speaks against.
 #[derive(Debug)]
@@ -56,8 +54,7 @@ impl Sites {
         }
         check_name(name, &site, &own.waiting)?;
         let from = site.taken_over(name).previous.unwrap_or_else(|| site.active.clone());
-        let rows = self.connect().await?.query(IS_IN_USE, &[]).await?;
-        if rows.first().map_or(Ok(false), |row| row.try_get(0)).map_err(Failure::from)? {
+        if is_in_use(&mut self.connect().await?).await? {
             return Err(format!(
                 "nodes commit to this database, so it is not the promoted standby; give the database of the site \"{name}\" as \
                  --store, or use `steadfast site hand-over`"
@@ -122,7 +119,26 @@ impl Sites {
         let site = row::write(&mut connection, old.as_ref(), new).await?;
         connection.execute("DELETE FROM nodes").await?;
         row::audit(&mut connection, &audit).await?;
-        connection.commit().await?;
+        row::commit(&mut connection).await?;
         Ok(site)
     }
+}
+
+/// Whether a node has just committed to this very database, and not to the one that it has replayed.
+async fn is_in_use(connection: &mut Connection) -> Result<bool, Failure> {
+    const HAS_OWN_COMMIT: &str = "EXISTS (SELECT FROM nodes WHERE at > now() - interval '5 s' \
+        AND at > coalesce(pg_last_xact_replay_timestamp() + interval '1 s', pg_postmaster_start_time()))";
+    const RECENT_COMMIT: &str =
+        "(SELECT max(at)::text FROM nodes WHERE at > now() - interval '5 s')";
+    if let Some(answer) = withheld::value(connection, HAS_OWN_COMMIT).await? {
+        return Ok(answer);
+    }
+    let Some(before) = withheld::value::<String>(connection, RECENT_COMMIT).await? else {
+        return Ok(false);
+    };
+    // A node that runs commits again within its lease.
+    sleep(Lease::MAX).await;
+    Ok(withheld::value::<String>(connection, RECENT_COMMIT)
+        .await?
+        .is_some_and(|last| last != before))
 }

@@ -41,7 +41,7 @@ pub(in crate::postgres) async fn follow(
     other: PostgresAddress,
     status: Arc<Status>,
 ) {
-    let (mut reader, mut heartbeats) = (SiteReader::of_node(&other, None), status.view.subscribe());
+    let (mut reader, mut heartbeats) = (SiteReader::of_node(&other), status.view.subscribe());
     loop {
         heartbeats.mark_unchanged();
         let Some(site) = status.standing.site() else {

@@ -9,7 +9,8 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{Joining, Status, Stopped, set_once};
-use crate::site::{Database, Guard, Report, Site, SiteName, Wait};
+use crate::lease::counted;
+use crate::site::{Database, GUARD_MIN, Guard, Report, Site, SiteName, Wait};
 use crate::sync::lock;
 
 pub(in crate::postgres) const NO_ADDRESS: &str = "this node has no --other-site";
@@ -107,6 +108,11 @@ impl Status {
         let mut known = lock(&self.standing.known);
         known.guard.committed(number, sent, guard.filter(|_| !self.standing.is_tool));
         self.lease().limit_to(known.guard.until());
+    }
+
+    /// Called for each commit before `site init`. The next one may find a guard, which has then begun after this one.
+    pub(in crate::postgres) fn note_commit_without_sites(&self, sent: Instant) {
+        lock(&self.standing.known).guard = Guard::new(sent + counted(GUARD_MIN));
     }
 
     /// Ends the node if its guard has run out.

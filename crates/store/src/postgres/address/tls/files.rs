@@ -7,9 +7,8 @@ use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
+use trust::public_key;
 use webpki::{CertRevocationList, OwnedCertRevocationList};
-
-use super::certificate::public_key;
 
 const NO_SYSTEM_ROOTS: &str = "this system has no trusted CAs; install them (the package \
     ca-certificates), or name the database's CA with sslrootcert=FILE";
@@ -31,7 +30,7 @@ impl Roots {
         let own = self.file.as_deref().map(|file| sections(&self.origin, file, "certificate"));
         let mut all: Vec<CertificateDer<'static>> = own.transpose()?.unwrap_or_default();
         if self.has_system {
-            all.extend(rustls_native_certs::load_native_certs().certs);
+            all.extend(trust::system_certificates().unwrap_or_default());
         }
         if all.is_empty() { Err(NO_SYSTEM_ROOTS.to_owned()) } else { Ok(all) }
     }

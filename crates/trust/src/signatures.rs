@@ -1,4 +1,4 @@
-//! The signatures that the server can check: those of `ring`, and ECDSA on P-521.
+//! The signatures that can be checked: those of `ring`, and ECDSA on P-521.
 
 use std::sync::LazyLock;
 
@@ -13,7 +13,7 @@ use rustls::pki_types::{
 };
 use webpki::RawPublicKeyEntity;
 
-pub(super) type Algorithm = &'static dyn SignatureVerificationAlgorithm;
+pub(crate) type Algorithm = &'static dyn SignatureVerificationAlgorithm;
 
 /// The first is that of the handshake.
 static ON_P521: [Algorithm; 3] = [
@@ -26,7 +26,7 @@ static ALL: LazyLock<Vec<Algorithm>> = LazyLock::new(|| [of_ring().all, &ON_P521
 
 static SCHEMES: LazyLock<Vec<(SignatureScheme, &'static [Algorithm])>> = LazyLock::new(|| {
     let mut schemes = of_ring().mapping.to_vec();
-    // Last, because in TLS 1.2 it names only the hash, and a database might choose it for a key on another curve.
+    // Last, because in TLS 1.2 it names only the hash, and a server might choose it for a key on another curve.
     schemes.push((SignatureScheme::ECDSA_NISTP521_SHA512, &ON_P521[..1]));
     schemes
 });
@@ -35,12 +35,12 @@ fn of_ring() -> WebPkiSupportedAlgorithms {
     rustls::crypto::ring::default_provider().signature_verification_algorithms
 }
 
-pub(super) fn algorithms() -> WebPkiSupportedAlgorithms {
+pub(crate) fn algorithms() -> WebPkiSupportedAlgorithms {
     WebPkiSupportedAlgorithms { all: ALL.as_slice(), mapping: SCHEMES.as_slice() }
 }
 
 /// Whether the owner of the key has signed the message with one of these algorithms.
-pub(super) fn is_signed(
+pub(crate) fn is_signed(
     key: &SubjectPublicKeyInfoDer<'_>,
     mut algorithms: impl Iterator<Item = Algorithm>,
     message: &[u8],

@@ -1,6 +1,4 @@
-//! Refuses a client with many intermediates.
-//!
-//! `webpki` tries up to 200,000 paths through them before it checks a signature. So a stranger could use seconds of CPU in one handshake.
+//! Checks the certificate of a client. Both `rustls` and OpenSSL's rules must accept it.
 
 use std::sync::Arc;
 
@@ -8,14 +6,19 @@ use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use trust::{Authorities, Purpose};
 
-/// Five intermediates form a few hundred paths at most.
+/// `webpki` tries up to 200,000 paths through them before it checks a signature, so a stranger could use seconds of CPU in one
+/// handshake. Five intermediates form a few hundred paths at most.
 const INTERMEDIATES_MAX: usize = 5;
 
 #[derive(Debug)]
-pub(super) struct ShortChains(pub(super) Arc<dyn ClientCertVerifier>);
+pub(super) struct ClientVerifier {
+    pub(super) of_rustls: Arc<dyn ClientCertVerifier>,
+    pub(super) authorities: Authorities,
+}
 
-impl ClientCertVerifier for ShortChains {
+impl ClientCertVerifier for ClientVerifier {
     fn verify_client_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -27,15 +30,17 @@ impl ClientCertVerifier for ShortChains {
                 "the client has sent more than {INTERMEDIATES_MAX} certificates besides its own"
             )));
         }
-        self.0.verify_client_cert(end_entity, intermediates, now)
+        let verified = self.of_rustls.verify_client_cert(end_entity, intermediates, now)?;
+        self.authorities.check(end_entity, intermediates, Purpose::Client, now)?;
+        Ok(verified)
     }
 
     fn client_auth_mandatory(&self) -> bool {
-        self.0.client_auth_mandatory()
+        self.of_rustls.client_auth_mandatory()
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.0.root_hint_subjects()
+        self.of_rustls.root_hint_subjects()
     }
 
     fn verify_tls12_signature(
@@ -44,7 +49,7 @@ impl ClientCertVerifier for ShortChains {
         cert: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, cert, signed)
+        self.of_rustls.verify_tls12_signature(message, cert, signed)
     }
 
     fn verify_tls13_signature(
@@ -53,10 +58,10 @@ impl ClientCertVerifier for ShortChains {
         cert: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, cert, signed)
+        self.of_rustls.verify_tls13_signature(message, cert, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
+        self.of_rustls.supported_verify_schemes()
     }
 }
