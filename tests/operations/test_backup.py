@@ -142,25 +142,51 @@ def test_the_drill_for_a_point_in_time():
         def run(block, **more):
             return shell(block_of("docs/operate/backup.md", block), {**variables, **more}, is_postgres=block != "lost")
 
+        def archive(sql):
+            last = sql("SELECT pg_walfile_name(pg_switch_wal())")
+            eventually(lambda: sql("SELECT last_archived_wal FROM pg_stat_archiver") >= last or None)
+
+        def psql(url, statement):
+            return subprocess.check_output([program("psql"), "-XAtq", "-c", statement, url], text=True).strip()
+
+        def rehearse(sql, server):
+            """Recovers the present state into a copy, while the server goes on."""
+            Scene(server.client).start()
+            now, count = sql("SELECT clock_timestamp()"), sql(counting := "SELECT count(*) FROM steadfast.executions")
+            Scene(server.client).start()
+            archive(sql)
+            copy = {"PGDATA": f"{folder}/copy", "PGPORT": (own := free_port()), "RECOVERED": f"postgres://postgres@127.0.0.1:{own}/postgres"}
+            try:
+                run("recover", TIME=now, **copy)
+                assert psql(copy["RECOVERED"], counting) == count
+            finally:
+                shell("pg_ctl stop || true; rm -r $PGDATA", copy, is_postgres=True)
+
         with serving("--store", old.url(), "--audit", killed=True) as server:
             # All work comes after the base backup, so only the archive has it.
             run("base")
+            # As in the backup of a primary with a synchronous standby.
+            shell("echo \"synchronous_standby_names = '*'\" >>$BACKUP/postgresql.auto.conf", variables, is_postgres=True)
+            rehearse(old.sql, server)
             deployment = Deployment(server)
             before = deployment.shown(server)
             with load(server) as loaded:
                 time = old.sql("SELECT clock_timestamp()")
             server.client("DeleteSchedule", schedule_id="nightly")
-        last = old.sql("SELECT pg_walfile_name(pg_switch_wal())")
-        eventually(lambda: old.sql("SELECT last_archived_wal FROM pg_stat_archiver") >= last or None)
+        archive(old.sql)
 
         stack.callback(shell, "pg_ctl stop --mode immediate || true", variables, is_postgres=True)
         run("recover", TIME=time)
         lost = run("lost")
         assert re.search(r"signal +\S+ +after the backup", lost) and re.search(r"shop +schedule +nightly +deleted", lost), lost
+        old.crash()
+        run("adopt")
         with serving("--store", variables["RECOVERED"], "--audit") as server:
             assert deployment.shown(server) == before
             check_load(*loaded, server)
             deployment.finish(server)
+            # The first base backup also leads to the work after the recovery.
+            rehearse(lambda statement: psql(variables["RECOVERED"], statement), server)
 
 
 def test_the_log_warns_if_a_long_read_lets_the_wal_grow(tmp_path):
