@@ -168,3 +168,16 @@ def test_a_reader_learns_that_its_stream_is_deleted(server):
     assert stream.request("DELETE").status == 204
     assert json.loads(events.next("error").data)["message"]
     assert list(events) == []
+
+
+def test_a_page_may_add_the_headers_of_its_tracer_but_none_that_the_port_trusts(server):
+    allowed = set(Stream(server).request("OPTIONS").headers["access-control-allow-headers"].split(", "))
+    assert {"content-type", "traceparent", "tracestate", "baggage", "sentry-trace"} <= allowed
+    assert not {"*", "x-forwarded-host"} & allowed
+
+
+def test_the_limit_of_an_owner_holds_although_not_each_creation_counts():
+    with started(["streams.maxPerOwner=30"]) as server:
+        (owner := Scene(server.client)).start()
+        statuses = [Stream(server, f"workflows/{owner.id}/{number}").request("PUT").status for number in range(32)]
+        assert statuses == [201] * 30 + [413] * 2

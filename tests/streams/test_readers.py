@@ -3,6 +3,7 @@
 import os
 import re
 import socket
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
@@ -49,6 +50,19 @@ def test_readers_that_never_read_hold_little_and_are_dropped():
         # Their copies of the stream would take 600 MB.
         assert server.megabytes() - megabytes < 200
         eventually(lambda: count_files(server) < files + 5, every=0.5)
+
+
+@pytest.mark.parametrize(("batch", "readers"), [([0] * 2000, 100), (["x" * 600_000], 200)], ids=["small", "large"])
+def test_readers_that_catch_up_together_take_little_memory(batch, readers):
+    with started() as server:
+        stream = Stream(server).create()
+        for _ in range(5):
+            stream.append(batch)
+        megabytes, whole = server.megabytes(), stream.request()
+        assert whole.json == batch * 5
+        with ThreadPoolExecutor(readers) as pool:
+            assert all(pool.map(lambda _: stream.request().body == whole.body, range(readers)))
+        assert server.megabytes() - megabytes < 200
 
 
 def test_readers_are_limited_and_leave_room_for_writers():

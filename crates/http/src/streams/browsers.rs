@@ -8,6 +8,11 @@ use net::connections::ClientConnection;
 
 use crate::callers::Callers;
 
+/// Those of a read, and those that HTTP libraries and tracers add to each request of a page.
+const ALLOWED: &str = "authorization, cache-control, content-type, if-none-match, last-event-id, pragma, x-requested-with, \
+                       traceparent, tracestate, baggage, sentry-trace, newrelic, x-amzn-trace-id, x-request-id, \
+                       b3, x-b3-traceid, x-b3-spanid, x-b3-parentspanid, x-b3-sampled, x-b3-flags, \
+                       x-datadog-origin, x-datadog-parent-id, x-datadog-sampling-priority, x-datadog-trace-id";
 const EXPOSED: &str = "etag, retry-after, stream-closed, stream-cursor, stream-expires-at, stream-next-offset, stream-notice, \
                        stream-sse-data-encoding, stream-ttl, stream-up-to-date";
 
@@ -21,10 +26,9 @@ pub(super) fn refusal(callers: &Callers, head: &Parts, has_token: bool) -> Optio
 
 /// Answers the question of a browser whether a page may read. The list of headers is fixed, because the port trusts some others.
 pub(super) fn preflight() -> Response {
-    let headers = "authorization, cache-control, if-none-match, last-event-id";
     let allowed = [
         (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD"),
-        (header::ACCESS_CONTROL_ALLOW_HEADERS, headers),
+        (header::ACCESS_CONTROL_ALLOW_HEADERS, ALLOWED),
         (header::ACCESS_CONTROL_MAX_AGE, "3600"),
     ];
     (StatusCode::NO_CONTENT, allowed).into_response()

@@ -38,6 +38,9 @@ const KEPT_PAGES_MAX: usize = 16;
 const KEPT_BYTES_MAX: usize = 4 << 20;
 /// For how many different kinds of readers a page keeps its events.
 const FORMS_MAX: usize = 4;
+/// What a decoded entry needs in memory besides its bytes, and what its metadata does.
+const ENTRY_BYTES: usize = 384;
+const METADATA_BYTES: usize = 640;
 
 /// The id of a namespace, and an encoded address.
 type Key = (Uuid, Vec<u8>);
@@ -187,7 +190,7 @@ impl Feed {
         match &outcome {
             // The beginning may be that of another stream later.
             Some(Ok(page)) if !page.reply.entries.is_empty() && offset != BEGINNING => {
-                let size = u32::try_from(page.size).ok().filter(|size| *size <= PAGE_BYTES / 4);
+                let size = u32::try_from(page.weight()).ok().filter(|size| *size <= PAGE_BYTES / 2);
                 let take = |size| Arc::clone(&self.room_to_keep).try_acquire_many_owned(size).ok();
                 let kept = size.and_then(take).map(|room| (offset, sender.subscribe(), room));
                 reads.kept.extend(kept);
@@ -261,6 +264,32 @@ pub(super) struct Page {
 impl Page {
     pub(super) fn new(reply: ReadStreamResponse) -> Arc<Self> {
         Arc::new(Self { size: reply.encoded_len(), reply, events: Mutex::default() })
+    }
+
+    /// The memory that it takes. With small messages, that is many times its size.
+    pub(super) fn weight(&self) -> usize {
+        let entries = &self.reply.entries;
+        let messages = entries.iter().filter_map(|entry| entry.message.as_ref());
+        let with_metadata = messages.filter(|message| !message.metadata.is_empty()).count();
+        self.size + entries.len() * ENTRY_BYTES + with_metadata * METADATA_BYTES
+    }
+
+    /// `rest` is that of the reader's position.
+    pub(super) async fn body(self: &Arc<Self>, view: &View, rest: &[u8]) -> Encoded {
+        let (page, view, rest) = (Arc::clone(self), view.clone(), rest.to_vec());
+        offload::JSON.run(self.size, move || view.body(&page.reply, &rest)).await
+    }
+
+    /// All that it says besides its entries.
+    pub(super) fn end(&self) -> ReadStreamResponse {
+        let ReadStreamResponse { next_offset, content_type, notice, .. } = &self.reply;
+        ReadStreamResponse {
+            entries: Vec::new(),
+            next_offset: next_offset.clone(),
+            content_type: content_type.clone(),
+            notice: notice.clone(),
+            ..self.reply
+        }
     }
 
     pub(super) async fn events(self: &Arc<Self>, form: &Form) -> Encoded {

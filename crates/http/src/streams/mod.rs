@@ -4,11 +4,13 @@
 //! - [`path`]: which stream a request names. [`client`]: who asks for it. [`browsers`]: what pages may do. [`failure`]: errors.
 //! - [`mod@write`]: creates, appends, closes and deletes. [`read`]: describes, catches up and polls. [`events`]: server-sent events.
 //! - [`feed`]: the reads that the live readers of a stream share. [`reader`]: one of those readers.
+//! - [`catch_up`]: answers of several pages.
 //! - [`query`]: what a read asks for. [`view`]: entries as a body or as events. [`position`]: the offsets that readers get.
 //!
 //! May use `api`, and what the routes of this crate share.
 
 mod browsers;
+mod catch_up;
 mod client;
 mod events;
 mod failure;
@@ -34,6 +36,7 @@ use axum::routing::any;
 use base::error::WireError;
 use tonic::Code;
 
+use self::catch_up::CatchUps;
 use self::client::Client;
 use self::feed::Feeds;
 use crate::callers::Callers;
@@ -52,11 +55,13 @@ struct Streams {
     frontend: Arc<Frontend>,
     callers: Arc<Callers>,
     feeds: Arc<Feeds>,
+    catch_ups: CatchUps,
 }
 
 /// The route guards itself against other hosts and pages, because a token opens it to all pages.
 pub(crate) fn router(frontend: Arc<Frontend>, callers: Arc<Callers>) -> Router {
-    let streams = Streams { frontend, callers, feeds: Arc::default() };
+    let streams =
+        Streams { frontend, callers, feeds: Arc::default(), catch_ups: CatchUps::default() };
     Router::new().route("/streams/{*path}", any(serve)).with_state(Arc::new(streams))
 }
 
@@ -94,7 +99,7 @@ async fn answer(streams: &Streams, head: &Parts, token: Option<&str>, body: Body
     }
     let client = Client::admit(&streams.frontend, head, token, namespace, stream).await?;
     match head.method {
-        Method::GET => read::get(client, &streams.feeds, head).await,
+        Method::GET => read::get(client, &streams.feeds, &streams.catch_ups, head).await,
         Method::HEAD => read::describe(&client, head).await,
         _ if client.stream.name.is_empty() => Ok(not_allowed(
             "GET, HEAD",

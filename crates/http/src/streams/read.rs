@@ -8,24 +8,19 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use base::error::WireError;
-use base::offload;
 use engine::values::time;
 use futures_util::TryFutureExt as _;
-use net::connections::Held;
-use prost::Message as _;
 use proto::steadfast::api::v1 as own;
 use tokio::time::{Instant, timeout_at};
 
+use super::catch_up::CatchUps;
 use super::client::Client;
 use super::feed::{self, Feeds, PAGE_BYTES, Page};
 use super::position::{END, Position};
 use super::query::{Mode, Query, last_id, view};
 use super::reader::{Reader, within_room};
-use super::view::{View, date};
+use super::view::{Encoded, View, date};
 use super::{Answer, EXPIRES_AT, TTL, at_offset, events, failure, set};
-
-/// From how many bytes on a catch-up read gets no further page.
-const CATCH_UP_BYTES: usize = 4 << 20;
 
 pub(super) async fn describe(client: &Client, head: &Parts) -> Answer {
     let view = view(client, head)?;
@@ -42,7 +37,12 @@ pub(super) async fn describe(client: &Client, head: &Parts) -> Answer {
     Ok(response)
 }
 
-pub(super) async fn get(client: Client, feeds: &Arc<Feeds>, head: &Parts) -> Answer {
+pub(super) async fn get(
+    client: Client,
+    feeds: &Arc<Feeds>,
+    catch_ups: &CatchUps,
+    head: &Parts,
+) -> Answer {
     let query = Query::of(&client, head)?;
     if query.mode == Mode::Events && last_id(head).is_some_and(|id| id.ends_with(END)) {
         // Nothing else keeps an EventSource from coming back for ever.
@@ -52,14 +52,21 @@ pub(super) async fn get(client: Client, feeds: &Arc<Feeds>, head: &Parts) -> Ans
     let entry = client.frontend.namespaces.by_name(&client.namespace);
     let first = || read(&client, query.mode, &query.from.offset).map_ok(Page::new);
     let (page, room) = within_room(&client.connection, first).await?;
-    if query.mode == Mode::CatchUp {
-        let (page, _rooms) = read_on(&client, page).await;
-        return Ok(answer(query, &head.headers, page).await);
-    }
-    if query.mode == Mode::LongPoll && ends_poll(&query.view, &page) {
+    let is_complete = match query.mode {
+        Mode::CatchUp => page.reply.up_to_date || page.reply.closed,
+        Mode::LongPoll => ends_poll(&query.view, &page),
+        Mode::Events => false,
+    };
+    if is_complete {
         return Ok(answer(query, &head.headers, page).await);
     }
     let entry = entry.ok_or_else(|| WireError::unavailable("the namespace is new; try again"))?;
+    if query.mode == Mode::CatchUp {
+        drop(room);
+        let (end, body, _room) =
+            catch_ups.read_on(&client, entry.namespace.id, &query, page).await?;
+        return Ok(response(&query, &head.headers, &end, body));
+    }
     let wait = feed::wait(&client.frontend);
     let reader = Reader::new(client, Arc::clone(&entry.namespace), feeds)?;
     if query.mode == Mode::Events {
@@ -87,29 +94,6 @@ async fn read(
     client.call(request).await
 }
 
-/// Adds the following pages to a catch-up read, as far as there is room. With `live: false`, the protocol's JavaScript client takes the
-/// first answer for the whole stream.
-async fn read_on(client: &Client, first: Arc<Page>) -> (Arc<Page>, Vec<Held>) {
-    if first.reply.up_to_date {
-        return (first, Vec::new());
-    }
-    let (mut all, mut size, mut rooms) = (first.reply.clone(), first.size, Vec::new());
-    while !all.up_to_date && !all.closed && size < CATCH_UP_BYTES {
-        let read = read(client, Mode::CatchUp, &all.next_offset).await;
-        // After an error, the client has the pages so far, and gets the error when it asks for more.
-        let Some(more) = read.ok().filter(|more| more.next_offset != all.next_offset) else {
-            break;
-        };
-        let Some(room) = client.connection.try_answer(more.encoded_len()) else { break };
-        size += room.bytes();
-        rooms.push(room);
-        let mut entries = all.entries;
-        entries.extend(more.entries);
-        all = own::ReadStreamResponse { entries, ..more };
-    }
-    (Page::new(all), rooms)
-}
-
 fn ends_poll(view: &View, page: &Page) -> bool {
     page.reply.closed || page.reply.entries.iter().any(|entry| view.shows(entry))
 }
@@ -123,6 +107,8 @@ async fn long_poll(
 ) -> Answer {
     let until = Instant::now() + wait;
     loop {
+        // The reader is shown none of its entries, and has no room for them while it waits.
+        page = Page::new(page.end());
         let Position { offset, .. } = Position::new(&page.reply.next_offset, &[]);
         match timeout_at(until, reader.next(&offset)).await {
             Ok(Ok((next, _room))) if ends_poll(&query.view, &next) => {
@@ -138,9 +124,17 @@ async fn long_poll(
 
 /// The answer of a catch-up read or a long poll.
 async fn answer(query: Query, asked: &HeaderMap, page: Arc<Page>) -> Response {
-    let (view, rest, whole) = (query.view.clone(), query.from.rest.clone(), Arc::clone(&page));
-    let encoded = offload::JSON.run(page.size, move || view.body(&whole.reply, &rest)).await;
-    let (reply, from) = (&page.reply, &query.from);
+    let body = page.body(&query.view, &query.from.rest).await;
+    response(&query, asked, &page.reply, body)
+}
+
+fn response(
+    query: &Query,
+    asked: &HeaderMap,
+    reply: &own::ReadStreamResponse,
+    encoded: Encoded,
+) -> Response {
+    let from = &query.from;
     let is_poll = query.mode == Mode::LongPoll;
     let is_empty = !reply.entries.iter().any(|entry| query.view.shows(entry));
     let is_up_to_date = reply.up_to_date || reply.closed;

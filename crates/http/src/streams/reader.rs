@@ -62,7 +62,7 @@ where
     F: Future<Output = Result<Arc<Page>, WireError>>,
 {
     let page = read().await?;
-    let size = page.size;
+    let size = page.weight();
     if let Some(room) = connection.try_answer(size) {
         return Ok((page, room));
     }
