@@ -57,6 +57,19 @@ def restartable(folder):
         servers[-1].kill()
 
 
+def test_a_step_that_runs_again_after_a_kill_is_marked(tmp_path):
+    with restartable(tmp_path) as (server, restart), Program("writers.js", "function", server.http_address) as app:
+        # Each call of the step prints the path, and then waits. The test writes in its place.
+        stream = Stream(server, app.next()).create()
+        for sequence, word in enumerate(["Well", "yes", "indeed"]):
+            stream.append(word, ("model", 0, sequence))
+        restart(signal.SIGKILL)
+        app.next()
+        appends = [("indeed", 2), ("Well", 0), ("late", 3), ("no", 1)]
+        assert [stream.post(word, ("model", 0, sequence)).status for word, sequence in appends] == [204, 200, 403, 200]
+        assert [it.get("data", "mark") for it in stream.request(view="entries").json] == ["Well", "yes", "indeed", "mark", "Well", "no"]
+
+
 def test_readers_and_their_tokens_outlast_kills_and_a_stop(tmp_path):
     with restartable(tmp_path) as (server, restart):
         stream = Stream(server).create()

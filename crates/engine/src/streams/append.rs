@@ -4,11 +4,14 @@ use proto::steadfast::api::v1::{AppendStreamRequest, AppendStreamResponse, Strea
 
 use super::Reason;
 use super::offset::Position;
-use super::producer::{Verdict, request_of};
+use super::producer::request_of;
 use super::record::ChangeKind;
 use super::state::State;
+use super::undo::Undo;
 use super::validate::size_of;
-use crate::machine::{Effect, Observation, Step};
+use super::verdict::Verdict;
+use super::work::Work;
+use crate::machine::{Effect, Observation, Reply, Step};
 use crate::values::formats::streams::Appended;
 use crate::values::limits::Limits;
 use crate::values::rejection::Rejection;
@@ -16,13 +19,18 @@ use crate::values::rejection::Rejection;
 pub(super) fn append(
     step: &mut Step<'_, State>,
     request: AppendStreamRequest,
+    work: &Work,
 ) -> Result<AppendStreamResponse, Rejection> {
     let (state, producer) = (&*step.state, request.producer.as_ref());
-    if let Some(known) = producer.and_then(|asked| state.remembered(asked)) {
+    if let Some(known) = producer.and_then(|asked| state.remembered(asked, work)) {
         let repeat = state.answer(producer, true);
         return Ok(state.with_offsets(repeat, known.seq, known.is_retry, known.messages as usize));
     }
-    if state.outline.is_closed() {
+    let reopens = |asked: &StreamProducer| {
+        state.outline.closer() == Some(asked.id.as_str())
+            && state.judge(asked, &request.messages, work) == Ok(Verdict::First)
+    };
+    if state.outline.is_closed() && !producer.is_some_and(reopens) {
         return state.append_to_closed(&request);
     }
     state.check_content_type(&request)?;
@@ -32,14 +40,14 @@ pub(super) fn append(
         closes: request.close,
         ..Appended::default()
     };
-    match producer.map(|asked| state.judge(asked)).transpose()? {
-        None => {}
-        Some(Verdict::Repeat) => return Ok(state.answer(producer, true)),
-        Some(Verdict::Next(attempt)) => appended.attempt = attempt,
-        Some(Verdict::First { attempt, is_retry }) => {
-            // Their number has a limit.
-            appended.attempt = state.outline.attempts.len() as u32 + 1;
-            (appended.producer, appended.is_retry) = (Some(attempt), is_retry);
+    if let Some(asked) = producer {
+        match state.judge(asked, &request.messages, work)? {
+            Verdict::Repeat => {
+                step.state.replays.note(asked, &request.messages);
+                return Ok(step.state.answer(producer, true));
+            }
+            Verdict::Next(attempt) => appended.attempt = attempt,
+            Verdict::First => state.begin_attempt(&mut appended, asked, work),
         }
     }
     if let Some((new, last)) = request.writer_sequence.as_ref().zip(state.writer_sequence.as_ref())
@@ -48,11 +56,39 @@ pub(super) fn append(
         let predicate = format!("has the sequence {last:?}, and {new:?} does not sort behind it");
         return Err(state.outline.refusal(Reason::OutOfOrder, &predicate));
     }
-    (appended.messages, appended.writer_sequence) = (request.messages, request.writer_sequence);
+    appended.messages.extend(request.messages);
+    appended.writer_sequence = request.writer_sequence;
     let (seq, is_retry, count) =
         (state.outline.seq() + 1, appended.is_retry, appended.messages.len());
     record(step, appended)?;
     Ok(step.state.with_offsets(step.state.answer(producer, false), seq, is_retry, count))
+}
+
+/// Marks one producer, because a record has one append. The caller repeats this until the reply is [`Reply::Done`].
+pub(super) fn mark_next(step: &mut Step<'_, State>, undo: &Undo) -> Reply {
+    let State { outline, producers, .. } = &*step.state;
+    let owner = outline.owner().and_then(|owner| Some(owner.run_id()?.to_string()));
+    let is_late = matches!(undo, Undo::WorkOf { known, .. } if owner.as_ref() != Some(known));
+    if is_late {
+        return Reply::Done;
+    }
+    // Only the mark of the producer that has closed the stream opens it.
+    let closer = outline.head.closed_by.map(|attempt| outline.attempt(attempt).map(|it| &it.id));
+    let mut markable = producers.iter().filter(|(id, _)| closer.is_none_or(|it| it == Some(*id)));
+    let next = markable.find(|(id, it)| !it.is_undone && undo.covers(id, it));
+    let Some(latest) = next.and_then(|(_, producer)| outline.attempt(producer.attempt)) else {
+        return Reply::Done;
+    };
+    let producer = StreamProducer { attempt: latest.attempt.saturating_add(1), ..latest.clone() };
+    let mark = Appended {
+        attempt: outline.next_attempt(),
+        producer: Some(Box::new(producer)),
+        is_retry: true,
+        undoes: true,
+        ..Appended::default()
+    };
+    step.change(ChangeKind::Appended(mark));
+    Reply::Appended(Box::default())
 }
 
 /// Records an append, unless the stream has no room for it.
@@ -68,6 +104,26 @@ pub(super) fn record(step: &mut Step<'_, State>, appended: Appended) -> Result<(
 }
 
 impl State {
+    /// The number that readers get for an attempt always grows. Attempts that come with an order are counted from 1.
+    fn begin_attempt(&self, appended: &mut Appended, asked: &StreamProducer, work: &Work) {
+        let before = self.producer(&asked.id);
+        // The mark of an undone producer is there already, and has the next number.
+        appended.is_retry = before.is_some_and(|(known, _)| !known.is_undone);
+        let last = before.map_or(0, |(_, latest)| latest.attempt);
+        let given = if asked.attempt_order.is_empty() { asked.attempt } else { 1 };
+        appended.attempt = self.outline.next_attempt();
+        appended.producer = Some(Box::new(StreamProducer {
+            attempt: given.max(last.saturating_add(appended.is_retry.into())),
+            sequence: None,
+            request_id: String::new(),
+            ..asked.clone()
+        }));
+        appended.began = Some(Box::new(work.began(asked)));
+        appended.messages = self.replays.before(asked).unwrap_or_default().to_vec();
+        // They are a few thousand at most.
+        appended.repeated_messages = appended.messages.len() as u32;
+    }
+
     fn append_to_closed(
         &self,
         request: &AppendStreamRequest,
@@ -79,7 +135,8 @@ impl State {
                 (Some(asked), Some(_)) => self.is_closed_by(asked),
                 // The owner has ended. A producer whose answer was lost must still learn that its append is stored.
                 (Some(asked), None) => {
-                    only_closes || matches!(self.judge(asked), Ok(Verdict::Repeat))
+                    let verdict = self.judge(asked, &request.messages, &Work::default());
+                    only_closes || verdict == Ok(Verdict::Repeat)
                 }
             };
         if is_repeat { Ok(self.answer(producer, true)) } else { Err(self.outline.closed()) }

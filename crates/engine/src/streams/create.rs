@@ -105,7 +105,7 @@ fn existing(
         Some(format!("exists with the content type {}", own.content_type))
     } else if (own.ttl, own.expire_time) != (asked.ttl, asked.expire_time) {
         Some("exists with another TTL or expiry time".to_owned())
-    } else if outline.is_closed() == closed {
+    } else if outline.is_closed() == closed || outline.closer().is_some() {
         None
     } else if closed {
         Some("exists, and is open".to_owned())

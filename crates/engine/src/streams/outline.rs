@@ -56,6 +56,12 @@ impl Outline {
         self.head.closed_by.is_some() || self.owner().is_some_and(|owner| !owner.is_open())
     }
 
+    /// The producer that has closed it, while its owner is open. A retry of that producer opens it again.
+    pub(super) fn closer(&self) -> Option<&str> {
+        let attempt = self.head.closed_by.filter(|_| self.owner().is_some_and(Owner::is_open))?;
+        Some(&self.attempt(attempt)?.id)
+    }
+
     /// An empty content type is not given, and fits each stream.
     pub fn has_type(&self, content_type: &str) -> bool {
         content_type.is_empty() || is_same_type(self.content_type(), content_type)
@@ -67,6 +73,15 @@ impl Outline {
 
     pub(super) fn end_offset(&self) -> String {
         self.end().offset(self.run_id)
+    }
+
+    pub fn has_producers(&self) -> bool {
+        !self.attempts.is_empty()
+    }
+
+    pub(super) fn next_attempt(&self) -> u32 {
+        // Their number has a limit.
+        self.attempts.len() as u32 + 1
     }
 
     /// The attempt with a number from a record.

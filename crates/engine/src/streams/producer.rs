@@ -1,33 +1,26 @@
-//! The rules for producers: which append is a repeat, which one begins an attempt, and which one is fenced.
+//! What a stream remembers of its producers.
 
 use std::cmp::Ordering;
 
-use proto::steadfast::api::v1::{StreamProducer, StreamRefusal};
+use proto::steadfast::api::v1::{StreamMessage, StreamProducer};
 use ring::digest::{Context, SHA256};
 
-use super::Reason;
 use super::state::State;
-use crate::values::formats::streams::{Appended, Producer, Remembered};
-use crate::values::rejection::Rejection;
+use super::work::{Rerun, Work};
+use crate::values::formats::streams::{Appended, Producer, Remembered, Replaced};
 
-/// How many request ids of a producer are remembered.
+/// How many request ids of a producer are remembered, and how many earlier attempts.
 const REMEMBERED_MAX: usize = 16;
-
-/// What an append of a producer is.
-pub(super) enum Verdict {
-    /// The stream has it already.
-    Repeat,
-    /// The next one of the attempt with this number.
-    Next(u32),
-    /// The first one of this attempt.
-    First { attempt: Box<StreamProducer>, is_retry: bool },
-}
 
 impl Producer {
     /// Folds its append, which is in record `seq`.
     pub(super) fn apply(&mut self, appended: &Appended, seq: u64) {
         if self.attempt != appended.attempt {
-            (self.attempt, self.sequence) = (appended.attempt, None);
+            self.begin(appended);
+        }
+        if self.began.is_some() && appended.sequence == Some(self.digests.len() as u64) {
+            let own = appended.messages.get(appended.repeated_messages as usize..);
+            self.digests.push(digest_of(own.unwrap_or_default()));
         }
         self.sequence = appended.sequence.or(self.sequence);
         if let Some(request) = appended.request {
@@ -39,10 +32,60 @@ impl Producer {
             self.requests.push(Remembered { request, seq, is_retry: appended.is_retry, messages });
         }
     }
+
+    fn begin(&mut self, appended: &Appended) {
+        if let (Some(began), Some(&first_digest), Some(&last_digest)) =
+            (&self.began, self.digests.first(), self.digests.last())
+        {
+            let (epoch, next_sequence) = (began.epoch, self.next_sequence());
+            if self.replaced.len() == REMEMBERED_MAX {
+                self.replaced.remove(0);
+            }
+            self.replaced.push(Replaced { epoch, next_sequence, first_digest, last_digest });
+        }
+        // Their hashes cover the epoch, which may now come again.
+        let is_ordered = appended.producer.as_ref().is_some_and(|it| !it.attempt_order.is_empty());
+        let both = self.began.as_ref().zip(appended.began.as_deref());
+        if !is_ordered && (appended.undoes || both.is_some_and(|(old, new)| new.epoch <= old.epoch))
+        {
+            self.requests.clear();
+        }
+        self.digests.truncate(appended.sequence.unwrap_or(0) as usize);
+        self.began = appended.began.as_deref().cloned();
+        (self.attempt, self.sequence, self.is_undone) = (appended.attempt, None, appended.undoes);
+    }
+
+    pub(super) fn next_sequence(&self) -> u64 {
+        self.sequence.map_or(0, |last| last + 1)
+    }
+
+    /// What its writer calls the latest attempt.
+    pub(super) fn epoch(&self, latest: &StreamProducer) -> u64 {
+        let began = self.began.as_ref().filter(|_| latest.attempt_order.is_empty());
+        began.map_or(latest.attempt, |began| began.epoch)
+    }
+
+    pub(super) fn order_of(&self, asked: &StreamProducer, latest: &StreamProducer) -> Ordering {
+        if asked.attempt_order.is_empty() && latest.attempt_order.is_empty() {
+            asked.attempt.cmp(&self.epoch(latest))
+        } else {
+            asked.attempt_order.cmp(&latest.attempt_order)
+        }
+    }
+
+    /// False if the append with this number is known to have had other messages.
+    pub(super) fn may_have(&self, sequence: u64, messages: &[StreamMessage]) -> bool {
+        self.digests.get(sequence as usize).is_none_or(|digest| *digest == digest_of(messages))
+    }
+}
+
+/// Tells an append from another one with its number. A stream keeps one for each append, so it is short.
+pub(super) fn digest_of(messages: &[StreamMessage]) -> u32 {
+    hash_of(&Vec::from_iter(messages.iter().map(|message| &message.data[..]))) as u32
 }
 
 /// What a record has in place of a request id, which is much longer than a token.
-pub(super) fn hash_of(parts: &[&[u8]]) -> u64 {
+pub(crate) fn hash_of(parts: &[&[u8]]) -> u64 {
     let mut context = Context::new(&SHA256);
     for part in parts {
         context.update(&(part.len() as u64).to_be_bytes());
@@ -60,81 +103,25 @@ pub(super) fn request_of(producer: &StreamProducer) -> Option<u64> {
 
 impl State {
     /// The append that had this request id, if the stream still remembers it.
-    pub(super) fn remembered(&self, asked: &StreamProducer) -> Option<&Remembered> {
+    pub(super) fn remembered(&self, asked: &StreamProducer, work: &Work) -> Option<&Remembered> {
         let request = request_of(asked)?;
-        self.producers.get(&asked.id)?.requests.iter().find(|known| known.request == request)
+        let known =
+            self.producers.get(&asked.id).filter(|it| work.rerun_of(it) != Rerun::Certain)?;
+        known.requests.iter().find(|known| known.request == request)
     }
 
-    /// Whether this very append has closed the stream.
+    /// A producer and its latest attempt.
+    pub(super) fn producer(&self, id: &str) -> Option<(&Producer, &StreamProducer)> {
+        let known = self.producers.get(id)?;
+        Some((known, self.outline.attempt(known.attempt)?))
+    }
+
+    /// Whether this very append has closed the stream. The protocol does not compare its messages.
     pub(super) fn is_closed_by(&self, asked: &StreamProducer) -> bool {
-        self.producers.get(&asked.id).is_some_and(|known| {
+        self.producer(&asked.id).is_some_and(|(known, latest)| {
             self.outline.head.closed_by == Some(known.attempt)
                 && known.sequence == asked.sequence
-                && matches!(self.judge(asked), Ok(Verdict::Repeat))
+                && known.order_of(asked, latest).is_eq()
         })
     }
-
-    /// # Errors
-    /// A later attempt has written, or an append of this attempt is missing.
-    pub(super) fn judge(&self, asked: &StreamProducer) -> Result<Verdict, Rejection> {
-        let known = self.producers.get(&asked.id);
-        let Some((known, latest)) =
-            known.zip(known.and_then(|it| self.outline.attempt(it.attempt)))
-        else {
-            return match asked.sequence {
-                None | Some(0) => Ok(first(asked, None)),
-                Some(_) => Err(self.gap(asked, 0)),
-            };
-        };
-        let order = if asked.attempt_order.is_empty() && latest.attempt_order.is_empty() {
-            asked.attempt.cmp(&latest.attempt)
-        } else {
-            asked.attempt_order.cmp(&latest.attempt_order)
-        };
-        let expected = known.sequence.map_or(0, |last| last + 1);
-        match (order, asked.sequence) {
-            (Ordering::Less, _) => Err(self.fenced(latest, expected)),
-            (Ordering::Greater, None | Some(0)) => Ok(first(asked, Some(latest))),
-            (Ordering::Greater, Some(_)) => Err(Rejection::invalid(
-                "A new attempt of a producer must begin with the sequence number 0.",
-            )),
-            (Ordering::Equal, Some(sequence)) if sequence < expected => Ok(Verdict::Repeat),
-            (Ordering::Equal, Some(sequence)) if sequence > expected => {
-                Err(self.gap(asked, expected))
-            }
-            (Ordering::Equal, _) => Ok(Verdict::Next(known.attempt)),
-        }
-    }
-
-    fn fenced(&self, latest: &StreamProducer, expected_sequence: u64) -> Rejection {
-        let (id, attempt) = (&latest.id, latest.attempt);
-        self.outline.refusal_with(
-            detail(Reason::Fenced, attempt, expected_sequence),
-            &format!("has the later attempt {attempt} of the producer {id:?}"),
-        )
-    }
-
-    fn gap(&self, asked: &StreamProducer, expected_sequence: u64) -> Rejection {
-        let (id, sequence) = (&asked.id, asked.sequence.unwrap_or_default());
-        self.outline.refusal_with(
-            detail(Reason::SequenceGap, asked.attempt, expected_sequence),
-            &format!("needs append {expected_sequence} of the producer {id:?} before {sequence}"),
-        )
-    }
-}
-
-fn detail(reason: Reason, attempt: u64, expected_sequence: u64) -> StreamRefusal {
-    StreamRefusal { reason: reason.into(), attempt, expected_sequence, ..StreamRefusal::default() }
-}
-
-/// Attempts that come with an order get their numbers here, from 1.
-fn first(asked: &StreamProducer, latest: Option<&StreamProducer>) -> Verdict {
-    let counted = latest.map_or(1, |latest| latest.attempt.saturating_add(1));
-    let attempt = Box::new(StreamProducer {
-        attempt: if asked.attempt_order.is_empty() { asked.attempt } else { counted },
-        sequence: None,
-        request_id: String::new(),
-        ..asked.clone()
-    });
-    Verdict::First { attempt, is_retry: latest.is_some() }
 }

@@ -13,15 +13,19 @@ use super::address::queue_key;
 use super::outline::Outline;
 use super::page::View;
 use super::record::ChangeKind;
+use super::replays::Replays;
 use super::tail::Tail;
+use super::undo::Undo;
 use super::validate::size_of;
+use super::work::Work;
 use crate::Namespace;
 use crate::machine::{ExecutionState, Identity, IndexRow, Journaled, Kind, Machine, STATE_BYTES};
 use crate::values::formats::streams::{Appended, Change, Created, Head, Producer, Snapshot};
 use crate::values::time::Timestamp;
 
 /// What an attempt needs in memory besides its texts.
-const ATTEMPT_BYTES: usize = 256;
+const ATTEMPT_BYTES: usize = 512;
+const DIGEST_BYTES: usize = 4;
 
 #[derive(Clone, Debug)]
 pub struct State {
@@ -32,12 +36,15 @@ pub struct State {
     /// The memory of all attempts.
     attempts_bytes: usize,
     tail: Tail,
+    pub(super) replays: Replays,
 }
 
 #[derive(Clone, Debug)]
 pub enum Input {
     /// It has passed [`check_append`](super::check_append) and [`check_messages`](super::check_messages).
-    Append(Box<AppendStreamRequest>),
+    Append(Box<AppendStreamRequest>, Box<Work>),
+    /// The reply is that of an append as long as there is a producer to mark.
+    Undo(Arc<Undo>),
     /// A read, which renews the TTL.
     Read,
     /// What the server has seen of the owner, after it has seen the stream with so many changes of the owner.
@@ -68,6 +75,7 @@ impl State {
             writer_sequence: None,
             attempts_bytes: 0,
             tail: Tail::default(),
+            replays: Replays::default(),
         }
     }
 
@@ -89,6 +97,7 @@ impl State {
         let seq = self.seq() + 1;
         if let Some(attempt) = &appended.producer {
             self.add_attempt(attempt);
+            self.replays.forget(&attempt.id);
         }
         if let Some(attempt) = self.outline.attempt(appended.attempt) {
             self.producers.entry(attempt.id.clone()).or_default().apply(appended, seq);
@@ -101,8 +110,8 @@ impl State {
         head.messages += messages.len() as u64;
         head.bytes += messages.iter().map(|message| message.data.len() as u64).sum::<u64>();
         head.size += size_of(messages) as u64;
-        if appended.closes {
-            head.closed_by = Some(appended.attempt);
+        if appended.closes || appended.is_retry {
+            head.closed_by = appended.closes.then_some(appended.attempt);
         }
         if appended.entries() > 0 {
             head.appends += 1;
@@ -227,7 +236,8 @@ impl ExecutionState for State {
     }
 
     fn weight(&self) -> usize {
-        STATE_BYTES + self.attempts_bytes + self.tail.bytes()
+        let digests = DIGEST_BYTES * self.outline.head.appends as usize;
+        STATE_BYTES + self.attempts_bytes + digests + self.tail.bytes() + self.replays.bytes()
     }
 
     fn is_deleting(&self) -> bool {

@@ -22,9 +22,11 @@ impl Machine for State {
             return Err(step.state.outline.address().no_stream());
         }
         match input {
-            Input::Append(request) => {
-                return append::append(step, *request).map(|it| Reply::Appended(Box::new(it)));
+            Input::Append(request, work) => {
+                return append::append(step, *request, &work)
+                    .map(|it| Reply::Appended(Box::new(it)));
             }
+            Input::Undo(undo) => return Ok(append::mark_next(step, &undo)),
             Input::Read => life::read(step),
             Input::Owner(owner, changes) => life::owner_seen(step, owner, changes),
             Input::OwnerGone => life::owner_gone(step),

@@ -1,5 +1,8 @@
-//! What asks [`stream_checker`](super::stream_checker) for a check, and what the waiting readers of a node share.
+//! What asks [`stream_checker`](super::stream_checker) for a check, and what the readers and writers of a node share.
 
+use std::collections::BTreeMap;
+
+use base::sync::{Mutex, lock};
 use engine::execution::Kind;
 use engine::jobs::api::{Outcome, operation, outcome};
 use engine::streams::{Address, Owner, job_key, queue_key};
@@ -17,6 +20,12 @@ const WAITING_MAX: usize = 16 << 10;
 const JOB_WATCHES_MAX: usize = 4;
 /// Readers that wait for different streams rarely share one of so many signals.
 const CREATIONS: usize = 1024;
+/// How many readers may read pages from the store at a time. Each holds whole appends, however little it wants of them.
+const STORE_READS_MAX: usize = 8;
+const ALLOWANCES_MAX: usize = 1024;
+
+/// The namespace, the key and the incarnation of an owner.
+type OwnerKey = (Uuid, Option<String>, Uuid);
 
 pub(super) enum StreamCheck {
     One(ExecutionKey),
@@ -30,6 +39,9 @@ pub(super) struct StreamChecks {
     formats: Formats,
     creations: Vec<Notify>,
     pub(super) job_watches: Semaphore,
+    pub(super) store_reads: Semaphore,
+    /// How many streams each owner may create before they are counted again.
+    allowances: Mutex<BTreeMap<OwnerKey, u64>>,
 }
 
 /// An operation that may remove jobs.
@@ -46,8 +58,31 @@ impl StreamChecks {
     ) -> (Self, mpsc::Sender<StreamCheck>, mpsc::Receiver<StreamCheck>) {
         let (sender, receiver) = mpsc::channel(WAITING_MAX);
         let creations = std::iter::repeat_with(Notify::new).take(CREATIONS).collect();
-        let job_watches = Semaphore::new(JOB_WATCHES_MAX);
-        (Self { to: sender.downgrade(), formats, creations, job_watches }, sender, receiver)
+        let checks = Self {
+            to: sender.downgrade(),
+            formats,
+            creations,
+            job_watches: Semaphore::new(JOB_WATCHES_MAX),
+            store_reads: Semaphore::new(STORE_READS_MAX),
+            allowances: Mutex::default(),
+        };
+        (checks, sender, receiver)
+    }
+
+    pub(super) fn allow(&self, owner: OwnerKey, creations: u64) {
+        let mut allowances = lock(&self.allowances);
+        if allowances.len() >= ALLOWANCES_MAX {
+            allowances.clear();
+        }
+        allowances.extend((creations > 0).then_some((owner, creations)));
+    }
+
+    /// Whether an owner may create one more stream without a count.
+    pub(super) fn take_allowance(&self, owner: &OwnerKey) -> bool {
+        let mut allowances = lock(&self.allowances);
+        let Some(left) = allowances.get_mut(owner).filter(|left| **left > 0) else { return false };
+        *left -= 1;
+        true
     }
 
     /// Tells those who wait that the stream with this id may have been created.

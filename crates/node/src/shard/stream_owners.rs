@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::Namespace;
-use engine::execution::{Kind, set_of};
+use engine::execution::{Execution, Kind, Reply, set_of};
 use engine::jobs::read;
-use engine::streams::{Address, Outline, Owner, View};
+use engine::streams::{Address, Input, Outline, Owner, Run, Undo, View, Work};
 use engine::values::rejection::Rejection;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
@@ -63,13 +63,79 @@ impl Shards {
     async fn run(
         &self,
         namespace: &Arc<Namespace>,
-        (kind, id): (Kind, &str),
+        execution: (Kind, &str),
         run_id: Option<Uuid>,
     ) -> Result<Option<(Owner, Option<Uuid>)>, CallError> {
-        match self.look(target(namespace, kind, id.into(), run_id), |it| it.state.as_owner()).await
+        self.ask_run(namespace, execution, run_id, Execution::as_owner).await
+    }
+
+    /// `None` if the run is gone.
+    async fn ask_run<T: Send + 'static>(
+        &self,
+        namespace: &Arc<Namespace>,
+        (kind, id): (Kind, &str),
+        run_id: Option<Uuid>,
+        ask: impl FnOnce(&Execution) -> Option<T> + Send + 'static,
+    ) -> Result<Option<T>, CallError> {
+        match self.look(target(namespace, kind, id.into(), run_id), move |it| ask(&it.state)).await
         {
             Err(CallError::Rejected(rejection)) if rejection != Rejection::Quarantined => Ok(None),
             seen => seen,
+        }
+    }
+
+    /// The work of a stream's owner that a producer may be part of.
+    pub(super) async fn work_of(
+        &self,
+        namespace: &Arc<Namespace>,
+        stream: &Outline,
+        producer: &str,
+    ) -> Result<Work, CallError> {
+        let (address, run_id) = (stream.address(), stream.owner().and_then(Owner::run_id));
+        if let Some(job) = address.job() {
+            let read = self.read_set(namespace, set_of(job.0), |found| read::dispatch(job, found));
+            return Ok(read.await??.into());
+        }
+        let Some(execution) = address.execution() else { return Ok(Work::default()) };
+        let producer = producer.to_owned();
+        let work = self.ask_run(namespace, execution, run_id, move |it| Some(it.work(&producer)));
+        Ok(work.await?.unwrap_or_default())
+    }
+
+    /// Marks the producers whose work a workflow does again, after it has come from the run `known` to `current`. Nothing was appended
+    /// in the runs between them.
+    async fn undo_runs(
+        &self,
+        namespace: &Arc<Namespace>,
+        stream: &Outline,
+        (known, current): (Uuid, Uuid),
+    ) -> Result<(), CallError> {
+        let address = stream.address();
+        let Some(execution) = address.execution() else { return Ok(()) };
+        let next = self.run(namespace, execution, Some(known)).await?.and_then(|(_, next)| next);
+        let mut runs = Vec::new();
+        for run_id in [known, current].into_iter().chain(next.filter(|next| *next != current)) {
+            runs.extend(self.ask_run(namespace, execution, Some(run_id), Execution::as_run).await?);
+        }
+        if !runs.iter().any(Run::repeats_work) {
+            return Ok(());
+        }
+        self.undo(namespace, stream, Undo::WorkOf { runs, known: known.to_string() }).await
+    }
+
+    pub(super) async fn undo(
+        &self,
+        namespace: &Arc<Namespace>,
+        stream: &Outline,
+        undo: Undo,
+    ) -> Result<(), CallError> {
+        let input = Input::Undo(Arc::new(undo));
+        loop {
+            match self.step_stream(namespace, stream, input.clone()).await {
+                Ok(Reply::Appended(_)) => {}
+                Ok(_) | Err(CallError::Rejected(Rejection::Stream { .. })) => return Ok(()),
+                Err(error) => return Err(error),
+            }
         }
     }
 
@@ -88,7 +154,13 @@ impl Shards {
         let Some(mut view) = view else { return Ok(None) };
         let mut news = None;
         if let Some(known) = view.owner() {
-            news = view.news(self.owner_now(namespace, &view.address(), known).await?);
+            let seen = self.owner_now(namespace, &view.address(), known).await?;
+            let runs = known.run_id().zip(seen.as_ref().and_then(Owner::run_id));
+            // The marks come before the news, so that the next call completes them after a crash.
+            if let Some(runs) = runs.filter(|(known, seen)| known != seen && view.has_producers()) {
+                Box::pin(self.undo_runs(namespace, &view, runs)).await?;
+            }
+            news = view.news(seen);
         }
         // Reads of others renew a TTL without a record.
         let may_be_stale = news.is_some() || self.has_expired(namespace, &view);

@@ -6,7 +6,8 @@ use std::time::Duration;
 use engine::Namespace;
 use engine::execution::{Kind, Reply, StartInput};
 use engine::streams::{
-    Address, Create, Input, Outline, Owner, Page, Reason, Start, View, check_messages, refusal,
+    Address, Create, Input, Outline, Owner, Page, Reason, Start, Undo, View, Work, check_messages,
+    refusal,
 };
 use engine::values::rejection::Rejection;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -61,17 +62,25 @@ impl Shards {
         Ok(own::CreateStreamResponse { created: started.started(), info: Some(info) })
     }
 
-    /// Creations that come at the same time do not count each other.
+    /// Creations that come at the same time do not count each other. A count reads a row for each stream, so the more an owner has,
+    /// the more it may create before the next count.
     async fn check_count(
         &self,
         namespace: &Namespace,
         address: &Address,
         owner: &Owner,
     ) -> Result<(), CallError> {
+        let (checks, key) =
+            (self.stream_checks(), (namespace.id, address.owner_key(), owner.incarnation()));
+        if checks.take_allowance(&key) {
+            return Ok(());
+        }
         let groups =
             self.store().count(namespace.id, &streams_of(address, Some(owner)), &[]).await?;
         let max = self.limits().streams_of_owner_max;
-        if groups.iter().map(|(_, count)| count).sum::<u64>() < max as u64 {
+        let count = groups.iter().map(|(_, count)| count).sum::<u64>();
+        if let Some(left) = (max as u64).checked_sub(count + 1) {
+            checks.allow(key, count.min(left) / 2);
             return Ok(());
         }
         let message = format!(
@@ -92,7 +101,17 @@ impl Shards {
         if view.has_type(&request.content_type) {
             check_messages(view.content_type(), &request.messages)?;
         }
-        match self.step_stream(namespace, &view, Input::Append(Box::new(request))).await? {
+        let mut work = Box::<Work>::default();
+        if let Some(producer) = request.producer.as_ref().filter(|it| Work::matters_to(it))
+            && view.owner().is_some_and(Owner::is_open)
+        {
+            *work = self.work_of(namespace, &view, &producer.id).await?;
+            let earlier = work.earlier_ids(&producer.id);
+            if !earlier.is_empty() {
+                self.undo(namespace, &view, Undo::Producers(earlier)).await?;
+            }
+        }
+        match self.step_stream(namespace, &view, Input::Append(Box::new(request), work)).await? {
             Reply::Appended(answer) => Ok(*answer),
             _ => Err(of_another_kind()),
         }
@@ -177,6 +196,10 @@ impl Shards {
         }
         let stream = target(namespace, Kind::Stream, Arc::clone(&view.id), None).key(view.run_id);
         let mut page = Page::new(view, from, request)?;
+        let _turn = match page.wanted() {
+            Some(_) => self.stream_checks().store_reads.acquire().await.ok(),
+            None => None,
+        };
         while let Some((seqs, count_max, bytes_max)) = page.wanted() {
             let (from, to) = seqs.into_inner();
             let range = RecordRange { from, to, count_max, bytes_max, reverse: false };
@@ -289,7 +312,10 @@ impl Shards {
         let mut view = self.view(namespace, &id, None, from).await?;
         let is_open = |it: Option<&Owner>| it.is_some_and(Owner::is_open);
         let is_plain = |view: &View| {
-            view.belongs_to(owner.as_ref()) && is_open(view.owner()) && is_open(owner.as_ref())
+            view.belongs_to(owner.as_ref())
+                && is_open(view.owner())
+                && is_open(owner.as_ref())
+                && view.owner().map(Owner::run_id) == owner.as_ref().map(Owner::run_id)
         };
         view = match view {
             Some(view) if is_plain(&view) => {

@@ -22,7 +22,7 @@ use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{ChildState, Job, JobState, Jobs, Operation, Outcome, outcome};
 
 pub use self::families::{Family, families};
-pub use self::owner::owner;
+pub use self::owner::{dispatch, owner};
 use super::job::{may_be_active, show_lock};
 use super::keys;
 use super::keys::Keys;

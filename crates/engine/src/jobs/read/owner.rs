@@ -1,14 +1,14 @@
 //! A job as the owner of streams.
 
 use bytes::Bytes;
-use proto::steadfast::jobs::v1::JobState;
+use proto::steadfast::jobs::v1::{Job, JobState};
 use uuid::Uuid;
 
 use super::{Read, Reader, Stop};
 use crate::jobs::keys::Keys;
 use crate::owned_rows::{FoundRows, RowQuery};
 use crate::values::formats::queue_set::StoredJob;
-use crate::values::formats::streams::Owner;
+use crate::values::formats::streams::{Dispatch, Owner};
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
@@ -20,21 +20,47 @@ pub fn owner(
     (queue, id): (&str, &str),
     found: &[FoundRows],
 ) -> Result<Result<Option<Owner>, Rejection>, RowQuery> {
-    match (Reader { found: found.iter(), now: 0 }).owner(queue, id) {
-        Ok(owner) => Ok(Ok(owner)),
+    outcome(Reader { found: found.iter(), now: 0 }.owner(queue, id))
+}
+
+/// The attempt of a job that a worker has, if one has.
+///
+/// # Errors
+/// As [`owner`].
+pub fn dispatch(
+    (queue, id): (&str, &str),
+    found: &[FoundRows],
+) -> Result<Result<Option<Dispatch>, Rejection>, RowQuery> {
+    outcome(Reader { found: found.iter(), now: 0 }.dispatch(queue, id))
+}
+
+fn outcome<T>(read: Read<T>) -> Result<Result<T, Rejection>, RowQuery> {
+    match read {
+        Ok(found) => Ok(Ok(found)),
         Err(Stop::Refused(_)) => Ok(Err(Rejection::Quarantined)),
         Err(Stop::Missing(query)) => Err(query),
     }
 }
 
 impl Reader<'_> {
-    fn owner(&mut self, queue: &str, id: &str) -> Read<Option<Owner>> {
+    fn owning_job(&mut self, queue: &str, id: &str) -> Read<Option<(Keys, u64, Job)>> {
         let keys = Keys(self.head(queue)?.number);
         let number = self.numbers(keys, &[id.to_owned()])?.pop().unwrap_or_default();
         let stored = self.row::<StoredJob>(keys.job(number))?;
-        let Some(StoredJob { job, .. }) = stored.filter(|stored| stored.job.id == id) else {
-            return Ok(None);
-        };
+        Ok(stored.filter(|stored| stored.job.id == id).map(|stored| (keys, number, stored.job)))
+    }
+
+    fn dispatch(&mut self, queue: &str, id: &str) -> Read<Option<Dispatch>> {
+        let Some((keys, number, job)) = self.owning_job(queue, id)? else { return Ok(None) };
+        let mut jobs = [(number, job)];
+        self.show_locks(keys, &mut jobs)?;
+        let [(_, job)] = jobs;
+        let started = job.started_at.filter(|_| job.state() == JobState::Active);
+        Ok(started.map(|at| Dispatch { work: 0, token: at as u64, attempt: job.attempts_started }))
+    }
+
+    fn owner(&mut self, queue: &str, id: &str) -> Read<Option<Owner>> {
+        let Some((keys, number, job)) = self.owning_job(queue, id)? else { return Ok(None) };
         let (has_ended, removes_itself) = match job.state() {
             JobState::Completed => (true, job.keep_completed.is_some()),
             JobState::Failed => (true, job.keep_failed.is_some()),

@@ -15,8 +15,8 @@ fn random_worlds_give_a_reader_all_that_was_accepted() {
 
 fn play(random: &mut Random) {
     let mut world = World::with(of_workflow());
-    // The latest attempt of each producer, and its next sequence number.
-    let mut producers = BTreeMap::<&str, (u64, u64)>::new();
+    // The latest epoch of each producer, its next sequence number, and the attempt that readers get.
+    let mut producers = BTreeMap::<&str, (u64, u64, u64)>::new();
     let (mut accepted, mut got, mut offset) = (Vec::new(), Vec::new(), String::new());
     for step in 0..60 {
         match random.below(12) {
@@ -28,7 +28,7 @@ fn play(random: &mut Random) {
             _ => {
                 let id = random.pick(&["p", "q"]);
                 let known = producers.get(id).copied();
-                let (attempt, next) = known.unwrap_or((1, 0));
+                let (attempt, next, mut shown) = known.unwrap_or((1, 0, 0));
                 let asked = [
                     (attempt, next),
                     (attempt, next),
@@ -42,16 +42,17 @@ fn play(random: &mut Random) {
                 let filling = "x".repeat(if random.percent(3) { 70_000 } else { 0 });
                 let words =
                     Vec::from_iter((0..=random.below(3)).map(|it| format!("{step}.{it}{filling}")));
-                let fits = (asked == (attempt, next) || asked.0 > attempt)
+                let fits = (asked == (attempt, next) || asked.1 == 0)
                     && !world.view().unwrap().is_closed();
                 let answer = world.append(by((id, asked.0, asked.1), &words.join(" ")));
                 assert_eq!(answer == "ok", fits, "{answer} for {asked:?} after {known:?}");
                 if fits {
-                    accepted.extend(
-                        known.filter(|_| asked.0 > attempt).map(|_| format!("!{id}{}", asked.0)),
-                    );
+                    if asked.1 == 0 {
+                        shown = asked.0.max(shown + 1);
+                        accepted.extend(known.map(|_| format!("!{id}{shown}")));
+                    }
                     accepted.extend(words);
-                    producers.insert(id, (asked.0, asked.1 + 1));
+                    producers.insert(id, (asked.0, asked.1 + 1, shown));
                 }
             }
         }

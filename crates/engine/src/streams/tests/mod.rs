@@ -1,13 +1,14 @@
 //! A stream in a world, and the words of its stories.
 
 mod fuzz;
+mod reruns;
 mod stories;
 
 use bytes::Bytes;
 use proto::steadfast::api::v1 as own;
 use uuid::Uuid;
 
-use super::{Address, Create, Input, Owner, Page, Start, State, View, create};
+use super::{Address, Create, Input, Owner, Page, Start, State, View, Work, create};
 use crate::machine::Reply;
 use crate::tests::world::{Tested, World};
 use crate::values::limits::Limits;
@@ -99,7 +100,15 @@ impl World<State> {
         &mut self,
         request: own::AppendStreamRequest,
     ) -> Result<own::AppendStreamResponse, String> {
-        match self.step(Input::Append(Box::new(request))).reply.unwrap() {
+        self.answer_during(Work::default(), request)
+    }
+
+    fn answer_during(
+        &mut self,
+        work: Work,
+        request: own::AppendStreamRequest,
+    ) -> Result<own::AppendStreamResponse, String> {
+        match self.step(Input::Append(Box::new(request), Box::new(work))).reply.unwrap() {
             Ok(Reply::Appended(answer)) => Ok(*answer),
             Ok(other) => panic!("{other:?}"),
             Err(rejection) => Err(reason(&rejection)),
@@ -107,9 +116,13 @@ impl World<State> {
     }
 
     fn append(&mut self, request: own::AppendStreamRequest) -> String {
+        self.append_during(Work::default(), request)
+    }
+
+    fn append_during(&mut self, work: Work, request: own::AppendStreamRequest) -> String {
         let word =
             |it: own::AppendStreamResponse| if it.repeated { "repeat" } else { "ok" }.to_owned();
-        self.answer(request).map_or_else(|reason| reason, word)
+        self.answer_during(work, request).map_or_else(|reason| reason, word)
     }
 
     fn view(&self) -> Option<View> {

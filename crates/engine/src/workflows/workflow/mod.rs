@@ -61,6 +61,7 @@ use crate::values::rejection::Rejection;
 pub(crate) use cause::{Cause, helps_to_wait, task_problem};
 pub use client::reset::{ResetInput, ResetOutcome, reset};
 pub(crate) use client::reset::{called_endpoints, missing_inputs, taken_over};
+pub use client::reset_reapply::PUBLISH;
 pub use client::start::{StartInput, StartOutcome, StartReply, start};
 pub use describe::describe;
 pub use index_row::row;

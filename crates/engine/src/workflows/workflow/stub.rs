@@ -119,7 +119,7 @@ impl Stub {
             Some(id) => Some(ResetFrom {
                 time: self.start_time,
                 request_id: decode_id(id)?,
-                origins: Vec::new(),
+                ..ResetFrom::default()
             }),
             None => None,
         };

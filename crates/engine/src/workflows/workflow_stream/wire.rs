@@ -15,7 +15,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-pub const PUBLISH: &str = "__temporal_workflow_stream_publish";
+pub use crate::workflows::workflow::PUBLISH;
+
 /// The name of an update in all SDKs. Only Python's also answers it as a query.
 pub const POLL: &str = "__temporal_workflow_stream_poll";
 const COUNT: &str = "__temporal_workflow_stream_offset";

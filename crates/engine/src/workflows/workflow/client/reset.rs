@@ -25,7 +25,10 @@ use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
 use uuid::Uuid;
 
 use super::activity_selection::offer_if_ready;
-use super::reset_reapply::{Excluded, answered_operation, is_taken_over, reapply};
+use super::reset_reapply::{
+    Excluded, activity_workers, answered_operation, is_published_by, is_taken_over, reapply,
+    without_output,
+};
 use super::{terminate, update_workflow_options};
 use crate::Env;
 use crate::machine::failure::SERVER_IDENTITY;
@@ -46,6 +49,8 @@ use crate::workflows::workflow::transition::NewRun;
 const RESETTER: &str = "history-resetter";
 /// The claim of a workflow task that nobody claimed.
 const NO_REQUEST: &str = "emptyUuid";
+/// How many replaced runs the new run names.
+const REPLACED_MAX: usize = 8;
 
 /// What a reset needs besides the state of the run.
 #[derive(Clone, Debug)]
@@ -84,7 +89,7 @@ pub fn reset(
 ) -> Result<ResetOutcome, Rejection> {
     let request = &input.request;
     let (reason, request_id) = (request.reason.clone(), request.request_id.clone());
-    let new_run = open(base, input, now, env)?;
+    let new_run = open(base, current, input, now, env)?;
     let mark = |reset_to| {
         let chain = base.first_execution_run_id().to_owned();
         Input::Reset(ResetMark { reset_to, reason: reason.clone(), chain })
@@ -97,7 +102,13 @@ pub fn reset(
     Ok(ResetOutcome { steps, new_run: Box::new(new_run) })
 }
 
-fn open(base: &State, input: ResetInput, now: &mut Now, env: Env<'_>) -> Result<NewRun, Rejection> {
+fn open(
+    base: &State,
+    current: Option<&State>,
+    input: ResetInput,
+    now: &mut Now,
+    env: Env<'_>,
+) -> Result<NewRun, Rejection> {
     let ResetInput { request, base: records, inputs, successors, waiting } = input;
     let finish = request.workflow_task_finish_event_id;
     if finish <= 1 || finish > last_visible(base) {
@@ -108,7 +119,7 @@ fn open(base: &State, input: ResetInput, now: &mut Now, env: Env<'_>) -> Result<
     check_post_operations(&request.post_reset_operations)?;
     let excluded = excluded(&request)?;
     let run_id = now.run_id();
-    let cut = |time| copy(&records, finish - 1, created(base, run_id, &request, time));
+    let cut = |time| copy(&records, finish - 1, created(base, current, run_id, &request, time));
     let mut copy = cut(now.time)?;
     let mut state = fold(base, run_id, &copy.copied)?;
     if !state.ahead().is_zero() {
@@ -132,10 +143,12 @@ fn open(base: &State, input: ResetInput, now: &mut Now, env: Env<'_>) -> Result<
     if !excluded.everything {
         // A closed run buffers what it still hears of its Nexus operations.
         let own_waiting = base.buffered_events().cloned();
-        let own = tail.into_iter().chain(own_waiting);
+        let workers = activity_workers(&tail, current.into_iter().chain([base]));
+        let pending = step.state.activities.len();
+        let own = without_output(tail.into_iter().chain(own_waiting), &workers, pending);
         reapply(&mut step, own, true, &excluded);
-        reapply(&mut step, successors.into_iter(), false, &excluded);
-        reapply(&mut step, waiting.into_iter(), false, &excluded);
+        let later = successors.into_iter().chain(waiting);
+        reapply(&mut step, later.filter(|it| !is_published_by(it, &workers)), false, &excluded);
     }
     carry_out_post_operations(&mut step, request.post_reset_operations)?;
     // They may have ended while no run of this workflow was open.
@@ -256,8 +269,19 @@ fn excluded(request: &ResetWorkflowExecutionRequest) -> Result<Excluded, Rejecti
     Ok(Excluded { signals, updates, nexus, everything })
 }
 
+/// Activities of these runs may still write to the workflow's streams.
+fn replaced_runs(base: &State, current: Option<&State>) -> Vec<String> {
+    let runs = || current.into_iter().chain([base]);
+    let resets = runs().filter_map(|run| run.core.start.reset.as_ref());
+    let earlier = resets.flat_map(|reset| reset.replaced_run_ids.iter().cloned());
+    let mut seen = BTreeSet::new();
+    let all = runs().map(|run| run.run_id.to_string()).chain(earlier);
+    all.filter(|id| seen.insert(id.clone())).take(REPLACED_MAX).collect()
+}
+
 fn created(
     base: &State,
+    current: Option<&State>,
     run_id: Uuid,
     request: &ResetWorkflowExecutionRequest,
     time: Timestamp,
@@ -276,7 +300,12 @@ fn created(
         namespace: start.namespace.to_string(),
         taken_messages: Vec::new(),
         taken_requests: taken_requests::of_earlier_runs(base),
-        reset: Some(ResetFrom { time: time.0, request_id: request.request_id.clone(), origins }),
+        reset: Some(ResetFrom {
+            time: time.0,
+            request_id: request.request_id.clone(),
+            origins,
+            replaced_run_ids: replaced_runs(base, current),
+        }),
         watcher: start.watcher.clone(),
         taken_updates: start.taken_updates.clone(),
         earlier_starts: start.earlier_starts.clone(),

@@ -1,0 +1,70 @@
+//! Appends that repeat an attempt from its beginning. If the next one differs, they were no repeats: the work runs again, and its
+//! answer begins with the same words. Their messages then follow the mark. All this is in memory only.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use prost::Message as _;
+use proto::steadfast::api::v1::{StreamMessage, StreamProducer};
+
+const BYTES_MAX: usize = 256 << 10;
+/// What a message or an entry of its metadata needs in memory besides its bytes.
+const ENTRY_BYTES: usize = 128;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Replays {
+    by_producer: BTreeMap<String, Replay>,
+    bytes: usize,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Replay {
+    next_sequence: u64,
+    messages: Vec<StreamMessage>,
+    bytes: usize,
+}
+
+impl Replays {
+    /// Notes an append that the stream has already.
+    pub(super) fn note(&mut self, asked: &StreamProducer, messages: &[StreamMessage]) {
+        if asked.sequence == Some(0) {
+            self.forget(&asked.id);
+        } else if self.before(asked).is_none() {
+            return;
+        }
+        let size = |it: &StreamMessage| it.encoded_len() + ENTRY_BYTES * (1 + it.metadata.len());
+        let bytes = asked.id.len() + messages.iter().map(size).sum::<usize>();
+        if self.bytes + bytes > BYTES_MAX {
+            *self = Self::default();
+            return;
+        }
+        let replay = self.by_producer.entry(asked.id.clone()).or_default();
+        replay.next_sequence += 1;
+        replay.messages.extend(messages.iter().map(detached));
+        replay.bytes += bytes;
+        self.bytes += bytes;
+    }
+
+    /// The messages of all appends before this one, if they have just been repeated.
+    pub(super) fn before(&self, asked: &StreamProducer) -> Option<&[StreamMessage]> {
+        let replay = self.by_producer.get(&asked.id)?;
+        (asked.sequence == Some(replay.next_sequence)).then_some(&replay.messages[..])
+    }
+
+    pub(super) fn forget(&mut self, id: &str) {
+        self.bytes -= self.by_producer.remove(id).map_or(0, |replay| replay.bytes);
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
+/// A copy that does not keep its request in memory.
+fn detached(message: &StreamMessage) -> StreamMessage {
+    let mut copy = message.clone();
+    for bytes in copy.metadata.values_mut().chain([&mut copy.data]) {
+        *bytes = Bytes::copy_from_slice(bytes);
+    }
+    copy
+}

@@ -1,0 +1,61 @@
+//! Which producers the server marks itself. After a reset or a retry, a workflow does its work again in another run, and the
+//! producers of that run often have other ids.
+
+use crate::machine::Origin;
+use crate::values::formats::streams::{HistoryPoint, Producer};
+
+/// How a run of a workflow has begun.
+#[derive(Clone, Debug, Default)]
+pub struct Run {
+    pub(crate) id: String,
+    /// As in [`HistoryPoint`].
+    pub(crate) time: i64,
+    /// Of the events that a reset has copied. Empty without a reset.
+    pub(crate) origins: Vec<Origin>,
+    /// The run whose failure it retries.
+    pub(crate) retried_id: Option<String>,
+}
+
+/// Whose messages no longer count.
+#[derive(Clone, Debug)]
+pub enum Undo {
+    /// The producers with these ids.
+    Producers(Vec<String>),
+    /// Those whose ids name their run, and whose work one of these runs does again. Any other may be no work of the workflow.
+    WorkOf {
+        runs: Vec<Run>,
+        /// The run that the stream knew as its owner. If it knows another by now, it has its marks.
+        known: String,
+    },
+}
+
+impl Run {
+    pub fn repeats_work(&self) -> bool {
+        !self.origins.is_empty() || self.retried_id.is_some()
+    }
+
+    fn undoes(&self, point: &HistoryPoint, others: &[Self]) -> bool {
+        let keeps = |it: &Origin| it.run_id == point.run_id && point.next_event_id < it.up_to;
+        let is_reset = !self.origins.is_empty()
+            && point.run_time >= self.time
+            && !self.origins.iter().any(keeps);
+        // A reset may have opened the failed run, which then has work of earlier runs with its time.
+        let failed = others.iter().find(|other| self.retried_id.as_ref() == Some(&other.id));
+        is_reset || failed.is_some_and(|failed| failed.time == point.run_time)
+    }
+}
+
+impl Undo {
+    pub(super) fn covers(&self, id: &str, producer: &Producer) -> bool {
+        match self {
+            Self::Producers(ids) => ids.iter().any(|named| named == id),
+            Self::WorkOf { runs, known } => {
+                let later = || runs.iter().filter(|run| run.id != *known);
+                let point = producer.began.as_ref().and_then(|began| began.point.as_ref());
+                let point = point.filter(|point| later().all(|run| run.id != point.run_id));
+                let point = point.filter(|point| id.contains(&point.run_id));
+                point.is_some_and(|point| later().any(|run| run.undoes(point, runs)))
+            }
+        }
+    }
+}
