@@ -14,7 +14,10 @@ export interface Decision {
   approved: boolean;
 }
 
-/** A message of the chat's stream. The page shows nothing else, so a reload only has to read the stream again. */
+/** A stream has limits, so a chat has a new one every few turns. They are its parts, from 0. */
+export const streamName = (part: number): string => (part === 0 ? 'chat' : `chat-${part}`);
+
+/** A message of the chat's streams. The page shows nothing else, so a reload only has to read them again. */
 export type ChatEvent =
   | ({ type: 'question' } & Question)
   | { type: 'text'; text: string }
@@ -22,3 +25,8 @@ export type ChatEvent =
   | ({ type: 'decision' } & Decision)
   | { type: 'tool'; tool: string; input: string; result: string }
   | { type: 'error'; text: string };
+
+/** The last message of a part: the chat goes on in the next one. */
+export interface Continued {
+  type: 'continued';
+}

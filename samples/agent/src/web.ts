@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Client, Connection, WorkflowExecutionAlreadyStartedError, WorkflowNotFoundError } from '@temporalio/client';
-import { TASK_QUEUE } from './chat.js';
+import { streamName, TASK_QUEUE } from './chat.js';
 import type { Server } from './settings.js';
 import { ask, chat, decide } from './worker/workflow.js';
 
@@ -45,11 +45,11 @@ async function route(server: Server, client: Client, request: IncomingMessage): 
   if (request.headers['content-type'] !== 'application/json') return [415, 'The body must be JSON.'];
   if (!(Number(request.headers['content-length']) <= BODY_MAX)) return [413, `The body may have ${BODY_MAX} bytes.`];
 
-  const { id, text, approved } = JSON.parse(Buffer.concat(await request.toArray()).toString()) ?? {};
-  if (action === 'token') return [200, await streamUrl(server, workflowId)];
+  const { id, text, approved, part } = JSON.parse(Buffer.concat(await request.toArray()).toString()) ?? {};
+  if (action === 'token') return [200, await streamUrl(server, workflowId, streamName(Number(part) || 0))];
   if (action === 'ask' && typeof id === 'string' && typeof text === 'string' && text.trim()) {
     const start = { workflowId, taskQueue: TASK_QUEUE, workflowIdReusePolicy: 'REJECT_DUPLICATE' } as const;
-    await client.workflow.signalWithStart(chat, { ...start, signal: ask, signalArgs: [{ id, text }] });
+    await client.workflow.signalWithStart(chat, { ...start, args: [], signal: ask, signalArgs: [{ id, text }] });
   } else if (action === 'decide' && typeof id === 'string' && typeof approved === 'boolean') {
     await client.workflow.getHandle(workflowId).signal(decide, { id, approved });
   } else {
@@ -59,10 +59,10 @@ async function route(server: Server, client: Client, request: IncomingMessage): 
 }
 
 /** An address with which a browser reads this one stream from Steadfast, for ten minutes. */
-async function streamUrl({ httpAddress, namespace }: Server, workflowId: string): Promise<string> {
+async function streamUrl({ httpAddress, namespace }: Server, workflowId: string, name: string): Promise<string> {
   const response = await fetch(`http://${httpAddress}/api/v1/namespaces/${encodeURIComponent(namespace)}/stream-tokens`, {
     method: 'POST',
-    body: JSON.stringify({ stream: { workflowId, name: 'chat' }, ttl: '600s' }),
+    body: JSON.stringify({ stream: { workflowId, name }, ttl: '600s' }),
     signal: AbortSignal.timeout(10_000),
   });
   if (!response.ok) throw new Error(await response.text());

@@ -163,6 +163,21 @@ test('a named endpoint', async (t) => {
     assert.deepEqual((await lines()).slice(-2), ['Again', 'Whole']);
   });
 
+  await t.test('may answer with more pieces than a stream takes appends, and the chat goes on in its next stream', async () => {
+    await ask('At length');
+    const long = await model.next();
+    for (let piece = 0; piece < 51_000; piece++) long.send({ content: 'a ' });
+    long.end();
+    await ask('In short');
+    const short = await model.next();
+    short.send({ content: 'Brief' });
+    short.end();
+    await shows('Brief');
+    await page.reload();
+    await shows('Brief');
+    assert.deepEqual((await lines()).slice(-4), ['At length', 'a '.repeat(51_000), 'In short', 'Brief']);
+  });
+
   await t.test('gets a clear error for a wrong key, URL or answer', async () => {
     const faults = [
       [({ response }) => response.writeHead(401).end(`${KEY} is wrong`), /answered 401: “\[key\] is wrong”. Check the key in MODEL_API_KEY/],

@@ -35,19 +35,25 @@ async function post(action: string, body: object = {}): Promise<string | undefin
   }
 }
 
-/** Reads until the connection ends. Returns whether the stream has ended, too. */
-function read(url: string): Promise<boolean> {
+type Ended = 'connection' | 'part' | 'chat';
+
+/** Reads a stream. Returns what has ended. */
+function read(url: string): Promise<Ended> {
   const source = new EventSource(`${url}&view=entries&offset=${encodeURIComponent(transcript.offset)}`);
   source.onopen = () => say('Connected');
   source.addEventListener('data', ({ data }) => {
     for (const entry of JSON.parse(data) as Entry[]) transcript.add(entry);
     render();
   });
-  return new Promise<boolean>((resolve) => {
-    source.addEventListener('control', ({ data }) => JSON.parse(data).streamClosed && resolve(true));
-    source.onerror = () => resolve(false);
+  return new Promise<Ended>((resolve) => {
+    source.addEventListener('control', ({ data }) => {
+      const { upToDate, streamClosed } = JSON.parse(data);
+      if (upToDate && transcript.advance()) resolve('part');
+      else if (streamClosed) resolve('chat');
+    });
+    source.onerror = () => resolve('connection');
     // A browser has six connections to a server for all its tabs, so a hidden one gives its own back.
-    document.onvisibilitychange = () => resolve(false);
+    document.onvisibilitychange = () => resolve('connection');
   }).finally(() => source.close());
 }
 
@@ -57,9 +63,13 @@ async function follow(): Promise<void> {
   isFollowing = true;
   for (;; await pause()) {
     if (document.hidden) continue;
-    const url = await post('token');
-    if (!url) return;
-    if (await read(url)) return say('This chat has ended.');
+    let ended: Ended = 'part';
+    while (ended === 'part') {
+      const url = await post('token', { part: transcript.part });
+      if (!url) return;
+      ended = await read(url);
+    }
+    if (ended === 'chat') return say('This chat has ended.');
     say('Connecting…');
   }
 }

@@ -1,6 +1,6 @@
 /** All that the workflow does in the world. Each of these may run more than once. */
 import { ApplicationFailure, Context } from '@temporalio/activity';
-import type { ChatEvent } from '../chat.js';
+import type { ChatEvent, Continued } from '../chat.js';
 import type { Server } from '../settings.js';
 import { type Message, type Model, ModelError, type Reply } from './model.js';
 import { StreamWriter } from './stream.js';
@@ -10,15 +10,15 @@ import { runTool } from './tools.js';
 const MODEL_ATTEMPTS = 4;
 
 export interface Activities {
-  publish(chatId: string, event: ChatEvent): Promise<void>;
-  callModel(chatId: string, messages: Message[]): Promise<Reply>;
+  publish(part: number, event: ChatEvent | Continued): Promise<void>;
+  callModel(part: number, messages: Message[]): Promise<Reply>;
   runTool(tool: string, input: string, idempotencyKey: string): Promise<string>;
 }
 
 export function createActivities(server: Server, model: Model, folder: string): Activities {
   return {
-    publish: (chatId, event) => new StreamWriter(server, chatId).append(event),
-    callModel: (chatId, messages) => callModel(model, new StreamWriter(server, chatId), messages),
+    publish: (part, event) => new StreamWriter(server, part).append(event),
+    callModel: (part, messages) => callModel(model, new StreamWriter(server, part), messages),
     runTool: (tool, input, idempotencyKey) => runTool(tool, input, { idempotencyKey, folder }),
   };
 }
@@ -30,7 +30,9 @@ async function callModel(model: Model, stream: StreamWriter, messages: Message[]
   try {
     // The first append of an attempt tells readers to drop the attempt before, also if this one has no text.
     await stream.append({ type: 'text', text: '' });
-    return await model(messages, (text) => stream.append({ type: 'text', text }), context.cancellationSignal);
+    const reply = await model(messages, (text) => stream.write(text), context.cancellationSignal);
+    await stream.flush();
+    return reply;
   } catch (error) {
     if (!(error instanceof ModelError) || context.cancellationSignal.aborted) throw error;
     const triesAgain = error.mayPass && context.info.attempt < MODEL_ATTEMPTS;
