@@ -5,6 +5,7 @@ import signal
 from client import PATIENCE, eventually
 from cold import await_cold, await_trouble, cold_runs, finished, history_bytes, run
 from members import Node
+from own_server import free_port
 from sites import Sites
 
 
@@ -60,7 +61,9 @@ def test_nothing_is_cut_while_a_folder_is_not_shared(cluster, tmp_path):
     homes = [tmp_path / "one", tmp_path / "other"]
     for home in homes:
         (home / "bucket").mkdir(parents=True)
-    nodes = [cluster.add(flags, cwd=home) for home in homes]
+    nodes = [cluster.add(flags, cwd=homes[0])]
+    eventually((homes[0] / "bucket" / "owner").exists)
+    nodes.append(cluster.add(flags, cwd=homes[1]))
     for node in nodes:
         node.await_readiness()
     scene = finished(nodes[0].client())
@@ -111,3 +114,36 @@ def test_the_second_site_reads_the_cold_runs_from_its_own_bucket(tmp_path):
         west.run("take-over", "--other-site-is-stopped")
         new.await_readiness()
         assert history_bytes(scene, new.client()) == before
+
+        # The buckets follow the site.
+        (tmp_path / "lost").rename(tmp_path / "east")
+        finished(new.client())
+        await_cold(west.url, 2)
+        run("cold", "purge", "--yes", "--address", new.address)
+
+
+def test_a_take_over_on_a_clone_erases_nothing_while_the_original_works(tmp_path):
+    flags = cold(tmp_path / "bucket")
+    with Sites(tmp_path) as sites:
+        east, west = sites.east, sites.west
+        east.run("init")
+        sites.catch_up()
+        # Neither site hears of the other.
+        alone = {"--other-site": f"postgres://postgres@127.0.0.1:{free_port()}/postgres"}
+        original = east.add(flags | alone)
+        original.await_readiness()
+        finished(original.client())
+        await_cold(east.url, 1)
+        sites.catch_up()
+        west.promote()
+        west.run("take-over", "--other-site-is-stopped", other_site=alone["--other-site"])
+        clone = west.add(flags | alone)
+        clone.await_readiness()
+        run("cold", "purge", "--yes", "--address", clone.address)
+
+        finished(original.client())
+        await_trouble(original, "steadfast cold adopt")
+        assert "has gone on working" in run("cold", "purge", "--yes", "--address", clone.address, code=1)
+        run("cold", "adopt", "--yes", "--address", original.address)
+        assert "belongs to another database" in run("cold", "purge", "--yes", "--address", clone.address, code=1)
+        await_cold(east.url, 2)

@@ -1,6 +1,7 @@
 """Buckets that speak the protocol of S3, on SeaweedFS: their URLs and keys, and what a server says when one fails."""
 
 import subprocess
+from xml.etree import ElementTree
 
 import grpc
 import pytest
@@ -36,7 +37,7 @@ def test_on_seaweedfs(tmp_path):
     """The steps share one server, because it needs seconds to start."""
     with SeaweedFs(tmp_path / "seaweedfs") as s3:
         s3.create_bucket("cold")
-        for step in (round_trip_and_faults_of_reads, wrong_name, wrong_keys_and_a_full_bucket):
+        for step in (round_trip_and_faults_of_reads, wrong_name, wrong_keys_and_a_full_bucket, versions, object_lock):
             (tmp_path / step.__name__).mkdir()
             step(s3, tmp_path / step.__name__)
 
@@ -62,7 +63,7 @@ def round_trip_and_faults_of_reads(s3, folder):
         assert kept.id in found and gone.id not in found
         assert history_bytes(kept) == expected
 
-        [namespace] = s3.names("cold/old%20runs")
+        [namespace] = set(s3.names("cold/old%20runs")) - {"owner"}
         [day] = s3.names(f"cold/old%20runs/{namespace}")
         [name] = s3.names(f"cold/old%20runs/{namespace}/{day}")
         s3.delete(f"cold/old%20runs/{namespace}/{day}/{name}")
@@ -99,6 +100,49 @@ def wrong_keys_and_a_full_bucket(s3, folder):
         server.await_cold(1)
         assert history_bytes(scene) == expected
         assert "wrong-secret" not in server.log() and KEYS["AWS_SECRET_ACCESS_KEY"] not in server.log()
+
+
+def versions_of_packs(s3, bucket):
+    listed = ElementTree.fromstring(s3.call("GET", f"/{bucket}", "versions="))
+    return [key.text for key in listed.iterfind("{*}Version/{*}Key") if key.text.endswith(".pack")]
+
+
+def versions(s3, folder):
+    s3.call("PUT", "/versioned")
+    s3.call("PUT", "/versioned", "versioning=", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+    with server_on(folder, s3.url("versioned/old runs")) as server:
+        gone = finished(server.client)
+        server.await_cold(1)
+        [first] = versions_of_packs(s3, "versioned")
+        finished(server.client)
+        server.await_cold(2)
+        [needed] = set(versions_of_packs(s3, "versioned")) - {first}
+        server.client("DeleteWorkflowExecution", workflow_execution=gone.execution())
+        server.await_cold(1)
+        assert "Erased 1 run" in server.run("cold", "purge", "--workflow-id", gone.id, "--yes")
+        assert versions_of_packs(s3, "versioned") == [needed]
+
+        # The old version is the only way to undo this mistake.
+        s3.call("DELETE", f"/versioned/{needed}".replace(" ", "%20"))
+        server.run("cold", "purge", "--yes", code=2)
+        assert versions_of_packs(s3, "versioned") == [needed]
+
+
+def object_lock(s3, folder):
+    s3.call("PUT", "/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
+    rule = "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>"
+    s3.call("PUT", "/locked", "object-lock=", f"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>{rule}</ObjectLockConfiguration>")
+    with server_on(folder, s3.url("locked")) as server:
+        scene = finished(server.client)
+        server.await_cold(1)
+        assert history_bytes(scene)
+        server.client("DeleteWorkflowExecution", workflow_execution=scene.execution())
+        server.await_cold(0)
+        [pack] = versions_of_packs(s3, "locked")
+        # For the second purge, the catalogue has no row any more.
+        for _ in range(2):
+            said = server.run("cold", "purge", "--yes", code=2)
+            assert pack in said and "Object Lock" in said and "Erased" not in said
 
 
 def test_a_server_that_is_away_is_named():

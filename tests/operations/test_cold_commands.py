@@ -1,7 +1,6 @@
 """`steadfast cold check`, `recall`, `purge` and `find` (docs/operate/cold-store.md)."""
 
 import json
-import shutil
 
 from client import eventually, refused
 from cold import ColdServer, await_cold, cold_flags, finished, history_bytes, run
@@ -95,7 +94,7 @@ def test_only_an_admin_of_all_namespaces_may_and_the_audit_log_has_it(tmp_path):
             assert "admin" in reason(tenant.rpc(rpc, {}))
             assert server.admin.rpc(rpc, {"nextPageToken": "AAAA"}).status == 400
         assert server.admin.rpc("PurgeColdRuns", {"workflowId": "w"}).status == 400
-        for command in (["check"], ["purge", "-w", scene.id, "--yes"], ["recall"]):
+        for command in (["check"], ["purge", "-w", scene.id, "--yes"], ["recall"], ["adopt"]):
             assert "refuses" in tenant.run("cold", *command).stderr
             assert not server.admin.run("cold", *command).stderr.startswith("error")
 
@@ -104,24 +103,9 @@ def test_only_an_admin_of_all_namespaces_may_and_the_audit_log_has_it(tmp_path):
             return {(it["action"], it["subject"]) for it in done if "Cold" in it["action"]}
 
         wanted = {("CheckColdStore", "ColdStore"), ("PurgeColdRuns", f"Workflow {scene.id}"), ("RecallColdRuns", "ColdStore")}
-        eventually(lambda: entries() == wanted)
+        eventually(lambda: entries() == wanted | {("AdoptColdStore", "ColdStore")})
     finally:
         server.kill()
-
-
-def test_a_copy_of_the_database_purges_nothing_while_the_original_writes(tmp_path):
-    with ColdServer(tmp_path) as first:
-        scene = finished(first.client)
-        first.await_cold(1)
-        first.stop()
-    (pack,), file = first.packs(), shutil.copy(first.store, tmp_path / "copy.db")
-    with ColdServer(tmp_path) as original, ColdServer(tmp_path, store=file) as copy:
-        finished(original.client)
-        original.await_cold(2)
-        copy.client("DeleteWorkflowExecution", workflow_execution=scene.execution())
-        copy.await_cold(0)
-        assert "Another copy" in copy.run("cold", "purge", "--yes", code=1)
-        assert pack.exists()
 
 
 def test_an_empty_folder_in_the_place_of_the_bucket_is_noticed_and_fails_a_purge(tmp_path):

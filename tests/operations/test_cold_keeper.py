@@ -7,8 +7,15 @@ from contextlib import closing
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
-from client import HOUR, eventually
-from cold import SHORT_RETENTION, ColdServer, finished, history_bytes, run
+from client import HOUR, eventually, refused
+from cold import (
+    SHORT_RETENTION,
+    ColdServer,
+    await_trouble,
+    finished,
+    history_bytes,
+    run,
+)
 from scene import Scene
 
 NO_CACHE = ["--dynamic-config-value", "history.hostLevelCacheMaxSizeBytes=0"]
@@ -63,7 +70,6 @@ def test_packs_become_archives_without_the_runs_that_were_deleted_before(tmp_pat
             configure(server, history_archival_state="ARCHIVAL_STATE_ENABLED", workflow_execution_retention_ttl={"seconds": 1})
             server.await_cold(0)
             find = ["cold", "find", "--cold-store", server.buckets[0].as_uri()]
-            # If the deleted run has a pack of its own, that stays for --cold-keep.
             eventually(lambda: deleted.run_id not in run(*find), every=0.2)
             assert archived.run_id in run(*find)
 
@@ -90,7 +96,7 @@ def test_a_run_moves_when_it_has_delivered_its_callback(tmp_path):
         receiver.shutdown()
 
 
-def test_a_bucket_that_is_away_costs_one_row_and_one_warning(tmp_path):
+def test_a_bucket_that_is_away_costs_no_row_and_one_warning(tmp_path):
     with ColdServer(tmp_path, "--log-level", "info") as server:
         finished(server.client)
         server.await_cold(1)
@@ -98,7 +104,7 @@ def test_a_bucket_that_is_away_costs_one_row_and_one_warning(tmp_path):
         closed = []
         eventually(lambda: closed.append(finished(server.client)) or len(closed) >= 8, every=0.25)
         eventually(lambda: "a cold store fails" in server.log())
-        assert catalogue_rows(server) == 2
+        assert catalogue_rows(server) == 1
         away.rename(server.buckets[0])
         server.await_cold(1 + len(closed))
         eventually(lambda: "a cold store works again" in server.log())
@@ -111,9 +117,17 @@ def test_a_bucket_that_is_added_later_gets_the_older_packs(tmp_path):
         before = history_bytes(scene)
         server.await_cold(1)
         server.stop()
-    with ColdServer(tmp_path, *NO_CACHE, buckets=2) as server:
-        assert "--repair" in server.run("cold", "check", code=2)
-        server.run("cold", "check", "--repair")
+    # A broken link in the place of the namespace's folder keeps the copy from ending.
+    obstacle = tmp_path / "bucket-1" / server.packs()[0].parents[1].name
+    obstacle.parent.mkdir()
+    obstacle.symlink_to(tmp_path / "nowhere")
+    with ColdServer(tmp_path, buckets=2) as server:
+        await_trouble(server, "BucketIncomplete")
+        assert "lacks earlier packs" in server.run("status", "--check", code=2)
+    obstacle.unlink()
+    with ColdServer(tmp_path, *NO_CACHE, "--log-level", "info", buckets=2) as server:
+        eventually(lambda: "the earlier packs are copied" in server.log())
+        server.run("cold", "check")
         server.packs(0)[0].unlink()
         assert history_bytes(scene, server.client) == before
 
@@ -124,31 +138,42 @@ def test_a_new_bucket_also_gets_the_packs_that_only_a_backup_needs(tmp_path):
         server.await_cold(1)
         server.stop()
     backup = shutil.copy(server.store, tmp_path / "backup.db")
-    with ColdServer(tmp_path, buckets=2) as server:
+    with ColdServer(tmp_path) as server:
         before = history_bytes(scene, server.client)
         server.run("cold", "recall")
         assert server.cold_runs() == 0
-        server.run("cold", "check", "--repair")
+    with ColdServer(tmp_path, buckets=2) as server:
+        eventually(lambda: len(server.packs(1)) == 1)
         server.packs(0)[0].unlink()
     with ColdServer(tmp_path, "--cold-read-only", store=backup, buckets=2) as restored:
         assert history_bytes(scene, restored.client) == before
 
 
-def test_a_copy_of_the_database_deletes_nothing_while_the_original_writes(tmp_path):
+def test_a_shorter_keep_waits_and_is_announced(tmp_path):
     with ColdServer(tmp_path) as first:
-        scene = finished(first.client)
+        finished(first.client)
         first.await_cold(1)
-        first.stop()
-    (pack,), file = first.packs(), shutil.copy(first.store, tmp_path / "copy.db")
-    with ColdServer(tmp_path) as original, ColdServer(tmp_path, "--cold-keep", "5s", store=file) as copy:
-        delete(copy, scene)
+        first.run("cold", "recall")
+        with first.restarted("--cold-keep", "0s") as server:
+            await_trouble(server, "--cold-keep is now only")
+            assert len(server.packs()) == 1
 
-        def is_held():
-            finished(original.client)
-            return "no pack is deleted" in copy.log()
 
-        eventually(is_held, every=0.5)
-        assert pack.exists()
-        original.stop()
-        eventually(lambda: not pack.exists())
-        assert original.packs(), "the copy has deleted packs that it does not know"
+def test_a_new_archive_hides_deleted_runs_and_keeps_them_for_backups(tmp_path):
+    with ColdServer(tmp_path, cold=False) as first:
+        deleted, archived = finished(first.client), finished(first.client)
+        with first.restarted(*SHORT_RETENTION) as server:
+            server.await_cold(2)
+            delete(server, deleted)
+            server.await_cold(1)
+            on = dict.fromkeys(["history_archival_state", "visibility_archival_state"], "ARCHIVAL_STATE_ENABLED")
+            configure(server, **on, workflow_execution_retention_ttl={"seconds": 1})
+            server.await_cold(0)
+            listed = server.client("ListArchivedWorkflowExecutions").executions
+            assert [it.execution.run_id for it in listed] == [archived.run_id]
+            with refused("NOT_FOUND", detail="any"):
+                history_bytes(deleted, server.client)
+            find = ["cold", "find", "--cold-store", server.buckets[0].as_uri()]
+            assert deleted.run_id in run(*find)
+            assert "Erased 1 run" in server.run("cold", "purge", "--yes")
+            assert deleted.run_id not in run(*find) and history_bytes(archived, server.client)

@@ -89,7 +89,7 @@ def test_a_second_bucket_stands_in_for_the_first_and_repairs_it(tmp_path):
 
 
 @pytest.mark.parametrize("fault", ["missing", "damaged"])
-def test_a_lost_pack_is_named_and_blocks_nothing(fault, tmp_path):
+def test_a_lost_pack_is_named_and_its_run_can_be_deleted(fault, tmp_path):
     with ColdServer(tmp_path) as server:
         scene = finished(server.client)
         server.await_cold(1)
@@ -136,13 +136,16 @@ def test_while_a_bucket_is_away_nothing_is_cut_and_work_goes_on(tmp_path):
 
 
 class FullBucket(BaseHTTPRequestHandler):
-    """An S3 server whose bucket is empty, and has no room."""
+    """An S3 server whose bucket is empty, and has no room. As under Amazon's Object Lock, it first demands a checksum."""
 
     def do_GET(self):
         self.answer(200, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")
 
     def do_PUT(self):
         self.rfile.read(int(self.headers["content-length"]))
+        if "x-amz-checksum-sha256" not in self.headers:
+            self.answer(400, "<Error><Code>InvalidRequest</Code></Error>")
+            return
         self.answer(507, "<Error><Code>XMinioStorageFull</Code><Message>The disk is full</Message></Error>")
 
     def answer(self, status, text):
@@ -161,7 +164,7 @@ def test_nothing_is_cut_while_one_of_two_buckets_is_full(tmp_path):
         url = f"s3://small?endpoint=http://127.0.0.1:{bucket.server_port}"
         with ColdServer(tmp_path, "--cold-store", url, env=KEYS) as server:
             scene = finished(server.client)
-            eventually(lambda: any("s3://small" in it and "full" in it for it in server.log().splitlines()))
+            eventually(lambda: any("s3://small" in it and "is full" in it for it in server.log().splitlines()))
             assert server.cold_runs() == 0 and history_bytes(scene)
             # An upload that has failed does not bind the database to a cold store.
             with server.restarted(cold=False) as server:

@@ -8,7 +8,7 @@ from runbook import blocks, shell
 def test_cold_store(tmp_path):
     with ColdServer(tmp_path, buckets=2) as server:
         code = {name: block[0] for name, block in blocks("cold-store").items()}
-        assert code.keys() == {"look", "check", "repair"}
+        assert code.keys() == {"look", "check", "repair", "adopt"}
         variables = {"TEMPORAL_ADDRESS": server.address}
         finished(server.client)
         server.await_cold(1)
@@ -22,3 +22,6 @@ def test_cold_store(tmp_path):
         assert pack.read_bytes() == server.packs(0)[0].read_bytes()
         shell(code["check"], variables)
         eventually(lambda: "Nothing needs attention" in shell(code["look"], variables) or None, every=0.5)
+
+        (server.buckets[0] / "owner").unlink()
+        assert "owns its buckets now" in shell(code["adopt"].strip() + " --yes", variables)

@@ -12,7 +12,9 @@ from own_server import Server, binary
 from postgres import program
 from scene import Scene
 
-SHORT_RETENTION = ["--dynamic-config-value", 'system.namespaceMinRetentionLocal="1s"']
+LOW_MINIMUM = ["--dynamic-config-value", 'system.namespaceMinRetentionLocal="1s"']
+# A retention of a second is allowed, and deletes at once.
+SHORT_RETENTION = [*LOW_MINIMUM, "--dynamic-config-value", "retention.gracePeriod=0"]
 # How a pointer begins.
 _MARK = b"\0cold".hex()
 

@@ -1,9 +1,12 @@
 """SeaweedFS as a server that speaks the protocol of S3. It listens only on loopback, and sends no telemetry."""
 
+import hashlib
+import hmac
 import json
 import os
 import signal
 import subprocess
+import time
 import urllib.request
 from contextlib import contextmanager
 from pathlib import Path
@@ -30,7 +33,7 @@ class SeaweedFs:
             "ip.bind": "127.0.0.1",
             "master.telemetry": "false",
             "master.volumeSizeLimitMB": 64,
-            "volume.max": 4,
+            "volume.max": 8,
             "volume.minFreeSpacePercent": 0,
             "s3": "true",
             "s3.config": folder / "keys.json",
@@ -62,6 +65,19 @@ class SeaweedFs:
     def create_bucket(self, name):
         self._ask(f"{self._filer}/buckets/{name}/", "POST")
 
+    def call(self, method, path, query="", body="", headers=None):
+        """A signed request of S3. `query` must be sorted and escaped, and the names of `headers` in lower case."""
+        now, digest = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), hashlib.sha256(body.encode()).hexdigest()
+        usual = {"host": self.endpoint.removeprefix("http://"), "content-type": "application/xml"}
+        signed = dict(sorted((usual | {"x-amz-date": now, "x-amz-content-sha256": digest} | (headers or {})).items()))
+        names, scope = ";".join(signed), f"{now[:8]}/us-east-1/s3/aws4_request"
+        request = "\n".join([method, path, query, *map(":".join, signed.items()), "", names, digest])
+        key = f"AWS4{KEYS['AWS_SECRET_ACCESS_KEY']}".encode()
+        for part in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}"]:
+            key = hmac.digest(key, part.encode(), "sha256")
+        proof = f"AWS4-HMAC-SHA256 Credential={KEYS['AWS_ACCESS_KEY_ID']}/{scope}, SignedHeaders={names}, Signature={key.hex()}"
+        return self._ask(f"{self.endpoint}{path}?{query}", method, body.encode(), signed | {"authorization": proof}).decode()
+
     def set_full(self, bucket, is_full):
         """Does what SeaweedFS does to a bucket that exceeds its quota. With a full disk, it needs half a minute to refuse a write."""
         addresses = [f"-{name}=127.0.0.1:{self._ports[f'{name}.port']}.{self._ports[f'{name}.port.grpc']}" for name in ("master", "filer")]
@@ -89,7 +105,7 @@ class SeaweedFs:
         finally:
             self._child.send_signal(signal.SIGCONT)
 
-    def _ask(self, url, method="GET"):
-        request = urllib.request.Request(url, method=method, headers={"Accept": "application/json"})
+    def _ask(self, url, method="GET", body=None, headers=None):
+        request = urllib.request.Request(url, body, headers or {"Accept": "application/json"}, method=method)
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as answer:
             return answer.read()

@@ -1,4 +1,4 @@
-//! CheckColdStore, RecallColdRuns and PurgeColdRuns, and the mode of a recall, which all nodes share.
+//! CheckColdStore, RecallColdRuns, PurgeColdRuns and AdoptColdStore, and the mode of a recall, which all nodes share.
 
 use std::sync::Arc;
 
@@ -7,8 +7,9 @@ use cold::{Cold, Purge, Step};
 use engine::values::time::Timestamp;
 use node::registry::{Entries, Entry, Registries, Registry, put};
 use proto::steadfast::api::v1::{
-    CheckColdStoreRequest, CheckColdStoreResponse, ColdFinding, ColdStep, PurgeColdRunsRequest,
-    PurgeColdRunsResponse, RecallColdRunsRequest, RecallColdRunsResponse,
+    AdoptColdStoreRequest, AdoptColdStoreResponse, CheckColdStoreRequest, CheckColdStoreResponse,
+    ColdFinding, ColdStep, PurgeColdRunsRequest, PurgeColdRunsResponse, RecallColdRunsRequest,
+    RecallColdRunsResponse,
 };
 use store::StoreError;
 use store::packs::PackState;
@@ -98,12 +99,19 @@ pub(crate) async fn purge(
         namespace: namespace_id(&frontend, &request.namespace)?,
         workflow_id: Some(request.workflow_id.clone()).filter(|id| !id.is_empty()),
         archives: request.archives,
+        unnamed: request.unnamed,
         is_dry_run: request.dry_run,
     };
     if what.workflow_id.is_some() && what.namespace.is_none() {
         return Err(WireError::invalid("A workflow id needs a namespace."));
     }
     Ok(PurgeColdRunsResponse { step: Some(to_wire(cold.purge(&what, token).await?)) })
+}
+
+pub(crate) async fn adopt(
+    Call { frontend, request, .. }: Call<AdoptColdStoreRequest, ()>,
+) -> Result<AdoptColdStoreResponse, WireError> {
+    Ok(AdoptColdStoreResponse { doubts: cold_of(&frontend)?.adopt(request.dry_run).await? })
 }
 
 fn cold_of(frontend: &Frontend) -> Result<&Cold, WireError> {
@@ -155,5 +163,6 @@ fn to_wire(step: Step) -> ColdStep {
         findings: step.findings.into_iter().map(finding).collect(),
         next_page_token: token.unwrap_or_default(),
         total_packs: 0,
+        versions: step.versions.cast_signed(),
     }
 }

@@ -1,12 +1,13 @@
 //! Finds and lists the runs in a namespace's archives (docs/internals/packs.md#archives). The catalogue says which packs to read.
 //!
-//! May use `reader` and `find`.
+//! May use `catalogue`, `reader` and `find`.
 
 mod bounds;
 #[cfg(test)]
 mod tests;
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use store::packs::{ClosedCursor, Pack, PackQuery, PackState, Packs};
 use store::{Filter, StoreError};
 use uuid::Uuid;
 
+use crate::catalogue::Note;
 use crate::find::{DIRECTORIES_AT_ONCE, Found, Latest};
 use crate::format::{Directory, Entry, PACK_RUNS_MAX, PackName, Summary};
 use crate::reader::Reader;
@@ -46,13 +48,13 @@ pub struct Listing<'a> {
 }
 
 /// A pack whose close times overlap those of a page.
-#[derive(Clone, Copy)]
 struct Candidate {
     name: PackName,
     /// The last close time that it has for this page.
     last: i64,
     runs: u64,
     may_match: bool,
+    excluded: BTreeSet<Uuid>,
 }
 
 impl Archive {
@@ -70,7 +72,10 @@ impl Archive {
             let rows = self.rows(&closed, false, after).await?;
             for row in &rows {
                 let summary = Summary::of(row);
-                if !summary.may_have_run(run_id) || !summary.may_have_id(workflow_id) {
+                if !summary.may_have_run(run_id)
+                    || !summary.may_have_id(workflow_id)
+                    || Note::of(row).excluded().contains(&run_id)
+                {
                     continue;
                 }
                 match self.directory(PackName::of(row)).await {
@@ -137,6 +142,7 @@ impl Archive {
                 last: row.closed.1.min(last),
                 runs: row.runs,
                 may_match: bounds::may_match(filter, &Summary::of(row)),
+                excluded: Note::of(row).excluded(),
             }));
             candidates.sort_by_key(|candidate| Reverse(candidate.last));
             // Those that reach the start of the page do not count, or the list might not advance.
@@ -172,6 +178,7 @@ impl Archive {
             }
             // Small packs are read side by side.
             let (mut reads, enough) = (Vec::new(), runs + PACK_RUNS_MAX as u64 / 4);
+            let read = &candidates[done..];
             while let Some(next) = candidates.get(done)
                 && reads.len() < DIRECTORIES_AT_ONCE
                 && runs < enough
@@ -179,9 +186,11 @@ impl Archive {
                 reads.push(self.directory(next.name));
                 (done, runs) = (done + 1, runs + next.runs);
             }
-            for directory in join_all(reads).await {
+            for (Candidate { excluded, .. }, directory) in read.iter().zip(join_all(reads).await) {
                 if let Some(directory) = directory? {
-                    latest.add(&directory, wants);
+                    latest.add(&directory, |it: &Entry| {
+                        !excluded.contains(&it.key.run_id) && wants(it)
+                    });
                 }
             }
             // Directories from the cache would keep the thread.

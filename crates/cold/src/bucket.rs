@@ -10,7 +10,9 @@ mod s3;
 #[cfg(test)]
 mod tests;
 mod url;
+mod versions;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -22,8 +24,9 @@ use uuid::Uuid;
 pub use self::credentials::Credentials;
 pub use self::one::Bucket;
 pub use self::url::BucketUrl;
+pub(crate) use self::versions::Versioned;
 use crate::error::{ColdError, Fault};
-use crate::format::{Object, PackName};
+use crate::format::{Folder, Object, PackName};
 
 /// No larger object is written or read.
 const OBJECT_BYTES_MAX: u64 = 2 << 30;
@@ -116,6 +119,36 @@ impl Buckets {
             }
         }
         Err(self.verdict(errors))
+    }
+
+    /// As [`Bucket::owner_record`], for all.
+    pub(crate) async fn owner_records(&self) -> Result<Vec<Option<Bytes>>, ColdError> {
+        self.all(Bucket::owner_record).await
+    }
+
+    /// The folders that any bucket has.
+    pub(crate) async fn folders(
+        &self,
+        namespace: Option<Uuid>,
+    ) -> Result<BTreeSet<Folder>, ColdError> {
+        Ok(self.all(|bucket| bucket.folders(namespace)).await?.into_iter().flatten().collect())
+    }
+
+    /// The packs in a folder, each with the number of buckets that have it.
+    pub(crate) async fn list(
+        &self,
+        folder: Folder,
+    ) -> Result<BTreeMap<PackName, usize>, ColdError> {
+        let mut counts = BTreeMap::new();
+        for (name, _) in self.all(|bucket| bucket.list(folder)).await?.concat() {
+            *counts.entry(name).or_default() += 1;
+        }
+        Ok(counts)
+    }
+
+    /// How many buckets have neither this generation of a pack nor a later one.
+    pub(crate) async fn lacking(&self, name: PackName) -> Result<usize, ColdError> {
+        Ok(self.all(|bucket| bucket.lacks(name)).await?.into_iter().filter(|it| *it).count())
     }
 
     /// The error for a pack that no bucket has given. It is only lost if all have said so.

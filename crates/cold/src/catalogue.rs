@@ -1,5 +1,6 @@
 //! Questions to the catalogue and changes of its rows, which the mover, the keeper and the commands share.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -32,11 +33,22 @@ pub(crate) struct Note {
     /// For an archive: no pointer names it, and none ever will.
     #[prost(bool, tag = "2")]
     pub(crate) is_recalled: bool,
+    /// For an archive: the ids of the runs that were gone before it became one. Only backups may read them.
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    pub(crate) excluded: Vec<Vec<u8>>,
 }
 
 impl Note {
     pub(crate) fn of(row: &Pack) -> Self {
         Self::decode(Summary::of(row).note).unwrap_or_default()
+    }
+
+    pub(crate) fn excluded(&self) -> BTreeSet<Uuid> {
+        self.excluded.iter().filter_map(|id| Uuid::from_slice(id).ok()).collect()
+    }
+
+    pub(crate) fn excluding(self, runs: impl IntoIterator<Item = Uuid>) -> Self {
+        Self { excluded: runs.into_iter().map(Vec::from).collect(), ..self }
     }
 
     pub(crate) fn written_to(&self, row: Pack) -> Pack {
@@ -73,6 +85,11 @@ pub(crate) fn entering(row: &Pack, state: PackState, now: Timestamp) -> Pack {
     Pack { revision: row.revision + 1, state, since: now.0, ..row.clone() }
 }
 
+/// No pack from this time on has a smaller id, because an id begins with its time in milliseconds.
+pub(crate) fn first_id_at(time: Timestamp) -> Uuid {
+    Uuid::from_u128(u128::from(time.millis().unsigned_abs()) << 80)
+}
+
 /// The position before all runs that closed at this time.
 pub(crate) fn before_all_at(close_time: i64) -> ClosedCursor {
     ClosedCursor { close_time, start_time: i64::MIN, run_id: Uuid::nil() }
@@ -94,6 +111,21 @@ impl Catalogue {
     pub(crate) fn rows(&self, query: PackQuery) -> Rows {
         let query = PackQuery { limit: PACKS_PAGE, ..query };
         Rows { packs: Arc::clone(&self.0), query: Some(query), page: Vec::new().into_iter() }
+    }
+
+    /// The oldest and the newest of the used packs and of the archives, among those after an id.
+    pub(crate) async fn sample(&self, after: Uuid) -> Result<Vec<Pack>, StoreError> {
+        let mut rows = Vec::new();
+        for state in [PackState::Used, PackState::Archive] {
+            let one = PackQuery { state: Some(state), limit: 1, ..PackQuery::default() };
+            let oldest = self.0.list(PackQuery { after: Some(after), ..one.clone() }).await?;
+            if !oldest.is_empty() {
+                rows.extend(oldest);
+                rows.extend(self.0.list(PackQuery { newest_first: true, ..one }).await?);
+            }
+        }
+        rows.dedup_by_key(|row| row.id);
+        Ok(rows)
     }
 
     /// False if the row has changed since it was read. Each cut changes it, so what was true of the pointers still is.

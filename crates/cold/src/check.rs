@@ -19,9 +19,8 @@ const OBJECTS: u32 = 3;
 
 /// The newest generation of a pack in all buckets.
 pub(crate) struct Copies<'a> {
-    name: PackName,
-    intact: Option<Object>,
-    losses: Vec<(&'a Bucket, ColdError)>,
+    pub(crate) intact: Option<Object>,
+    pub(crate) losses: Vec<(&'a Bucket, ColdError)>,
 }
 
 impl Cold {
@@ -30,13 +29,13 @@ impl Cold {
     /// # Errors
     /// The store or a bucket does not answer, the token is invalid, or this server may not write.
     pub async fn check(&self, repair: bool, token: &[u8]) -> Result<Step, WireError> {
-        let (mut walk, catalogue) = (Walk::begin(token)?, self.catalogue()?);
         if token.is_empty() {
             self.buckets().probe().await?;
         }
         if repair {
-            self.may_write().await?;
+            self.may_repair().await?;
         }
+        let (mut walk, catalogue) = (Walk::begin(token)?, self.catalogue()?);
         while walk.position.phase <= OBJECTS && !walk.is_over() {
             let is_done = match walk.position.phase {
                 PACKS => self.check_packs(&catalogue, repair, &mut walk).await?,
@@ -51,11 +50,20 @@ impl Cold {
         Ok(walk.end(is_done))
     }
 
-    /// Reads a pack from each bucket, and notes the result for [`Cold::status`].
-    pub(crate) async fn copies(&self, row: &Pack) -> Result<Copies<'_>, Failure> {
+    /// Notes whether a pack is still needed, and is missing or damaged.
+    pub(crate) async fn examine(&self, pack: Uuid) -> Result<(), Failure> {
+        match self.catalogue()?.0.get(pack).await?.filter(|row| row.state.takes_pointers()) {
+            Some(row) => drop(self.copies(&row).await?),
+            None => lock(&self.health).forget_damage(pack),
+        }
+        Ok(())
+    }
+
+    /// Reads a pack from each bucket.
+    pub(crate) async fn read_copies(&self, row: &Pack) -> Result<Copies<'_>, Failure> {
         let mut name = PackName::of(row);
-        let copies = loop {
-            let mut copies = Copies { name, intact: None, losses: Vec::new() };
+        loop {
+            let mut copies = Copies { intact: None, losses: Vec::new() };
             for bucket in self.buckets().each() {
                 match bucket.get(name).await {
                     Err(error) if error.fault.is_loss() => copies.losses.push((bucket, error)),
@@ -63,14 +71,19 @@ impl Cold {
                 }
             }
             if copies.losses.is_empty() {
-                break copies;
+                return Ok(copies);
             }
             // A purge changes the row last, and a restored database has an old one.
             match self.buckets().generations(row.namespace, row.id).await?.pop() {
                 Some(newest) if newest > name.generation => name.generation = newest,
-                _ => break copies,
+                _ => return Ok(copies),
             }
-        };
+        }
+    }
+
+    /// As [`Self::read_copies`], and notes the result for [`Cold::status`].
+    async fn copies(&self, row: &Pack) -> Result<Copies<'_>, Failure> {
+        let copies = self.read_copies(row).await?;
         match copies.losses.first() {
             Some((_, error)) => lock(&self.health).damage(row.id, error, self.clock.now()),
             None => lock(&self.health).forget_damage(row.id),
@@ -107,7 +120,7 @@ impl Cold {
         repair: bool,
         walk: &mut Walk,
     ) -> Result<(), Failure> {
-        let Copies { intact, losses, .. } = self.copies(row).await?;
+        let Copies { intact, losses } = self.copies(row).await?;
         // It may have been retired and deleted meanwhile.
         if losses.is_empty()
             || !catalogue.0.get(row.id).await?.is_some_and(|it| it.state.takes_pointers())
@@ -118,7 +131,9 @@ impl Cold {
         for (bucket, error) in losses {
             let kind = kind_of(&error);
             match &intact {
-                Some(object) if repair => write_anew(bucket, object, &error, walk).await?,
+                Some(object) if repair => {
+                    repair_copy(catalogue, bucket, object, &error, walk).await?
+                }
                 Some(_) => {
                     walk.find(kind, format!("{error}; --repair copies it from another bucket"))
                 }
@@ -143,15 +158,10 @@ impl Cold {
         row: &Pack,
         walk: &mut Walk,
     ) -> Result<(), Failure> {
-        let Copies { name, intact, losses } = self.copies(row).await?;
-        lock(&self.health).forget_damage(row.id);
+        let Copies { intact, losses } = self.read_copies(row).await?;
         let Some(object) = intact else { return Ok(()) };
         for (bucket, error) in losses {
-            write_anew(bucket, &object, &error, walk).await?;
-        }
-        // The keeper may have deleted it meanwhile.
-        if catalogue.0.get(row.id).await?.is_none() {
-            self.buckets().delete(name).await?;
+            repair_copy(catalogue, bucket, &object, &error, walk).await?;
         }
         Ok(())
     }
@@ -265,16 +275,36 @@ fn kind_of(loss: &ColdError) -> FindingKind {
     if loss.fault == Fault::Missing { FindingKind::Missing } else { FindingKind::Damaged }
 }
 
-async fn write_anew(
+impl Catalogue {
+    /// Gives a bucket a sound copy in the place of a lost one.
+    pub(crate) async fn write_anew(
+        &self,
+        bucket: &Bucket,
+        object: &Object,
+        loss: &ColdError,
+    ) -> Result<(), Failure> {
+        let name = object.name();
+        if loss.fault == Fault::Damaged {
+            bucket.delete(name).await?;
+        }
+        bucket.put(name, object.bytes()).await?;
+        // The keeper or a purge may have deleted it meanwhile.
+        if self.0.get(name.id).await?.is_none_or(|row| PackName::of(&row) > name) {
+            bucket.delete(name).await?;
+        }
+        Ok(())
+    }
+}
+
+async fn repair_copy(
+    catalogue: &Catalogue,
     bucket: &Bucket,
     object: &Object,
     loss: &ColdError,
     walk: &mut Walk,
 ) -> Result<(), Failure> {
-    let name = object.name();
-    bucket.delete(name).await?;
-    bucket.put(name, object.bytes()).await?;
-    let (url, was) = (bucket.url_of(name), kind_of(loss).name());
+    catalogue.write_anew(bucket, object, loss).await?;
+    let (url, was) = (bucket.url_of(object.name()), kind_of(loss).name());
     walk.find(FindingKind::Repaired, format!("{url} was {was}, and is written anew"));
     Ok(())
 }
@@ -290,7 +320,7 @@ async fn check_generations(
         Some(_) => (older, "is left from a purge that broke off; run `steadfast cold purge` again"),
         None => (
             generations,
-            "is not in the catalogue, so this server never deletes it; a newer database may have written it",
+            "is not in the catalogue, so only a purge erases its runs; a newer database may have written it",
         ),
     };
     for name in unnamed {

@@ -70,8 +70,8 @@ impl Cold {
         self.tiered.packs().map(Catalogue).ok_or_else(none)
     }
 
-    /// Asked before a bucket changes, and before a cut.
-    pub(crate) async fn may_write(&self) -> Result<(), Failure> {
+    /// Whether the flags of this node and of its peers allow changes of the buckets.
+    pub(crate) async fn nodes_may_write(&self) -> Result<(), Failure> {
         if self.settings.is_read_only {
             let why = "this server runs with --cold-read-only, so it changes nothing in a bucket";
             return Err(Failure::Refused(why.to_owned()));

@@ -4,6 +4,7 @@ use base::error::WireError;
 use store::StoreError;
 
 use crate::ColdError;
+use crate::doubt::Doubt;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
@@ -11,6 +12,8 @@ pub(crate) enum Failure {
     Store(#[from] StoreError),
     #[error(transparent)]
     Bucket(#[from] ColdError),
+    #[error(transparent)]
+    Doubt(#[from] Doubt),
     #[error("{0}")]
     Refused(String),
 }
@@ -20,6 +23,7 @@ impl From<Failure> for WireError {
         match failure {
             Failure::Store(error) => error.into(),
             Failure::Bucket(error) => error.into(),
+            Failure::Doubt(doubt) => Self::failed_precondition(doubt.to_string()),
             Failure::Refused(why) => Self::failed_precondition(why),
         }
     }

@@ -27,6 +27,9 @@ pub trait Host: Send + Sync {
     /// Also true for this node.
     fn has_member(&self, node: Uuid) -> bool;
 
+    /// Whether a member runs a program that would show the runs which an archive excludes.
+    fn has_older_member(&self) -> bool;
+
     /// Whether cold runs return to the database. All nodes share this mode, and it survives restarts.
     fn is_recalling(&self) -> bool;
 }

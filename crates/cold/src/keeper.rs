@@ -2,29 +2,30 @@
 //!
 //! Each change of a row is refused if the row has changed since it was read, so two keepers do no harm.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::sync::lock;
 use engine::Namespace;
 use engine::values::time::Timestamp;
+use prost::Message as _;
+use store::Store;
 use store::packs::{Pack, PackQuery, PackState};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use crate::catalogue::{Catalogue, Note, entering};
 use crate::failure::Failure;
+use crate::keep::Keep;
+use crate::purge::Among;
 use crate::status::Witness;
-use crate::{Cold, Fault, PackName, rules};
+use crate::{Cold, PackName, rules};
 
 const TICK: Duration = Duration::from_millis(500);
 /// So many packs get a look in each round although their retention is not over: users may have deleted their runs.
 const EARLY_LOOKS: usize = 32;
-/// A pack that the catalogue does not name shows for this long that another database uses the bucket.
-const STRANGERS_COUNT_FOR: Duration = Duration::from_secs(24 * 3600);
-/// The newest packs of a namespace, among which the keeper looks for such a one.
-const NEWEST: usize = 64;
+/// The key of the note that has the [`Keep`].
+const KEEP: &str = "cold/keep";
 
 pub(crate) async fn run(cold: Arc<Cold>) {
     if cold.settings.is_read_only {
@@ -46,7 +47,7 @@ async fn lead(cold: &Cold) {
     let mut keeper = Keeper::default();
     let (mut terms, mut writes) = (None, 0);
     let [mut changed, mut active, mut round] = [Instant::now(); 3];
-    let mut retry = None;
+    let mut retry = Some(Duration::ZERO);
     while cold.host.is_leader() {
         let namespaces = cold.host.namespaces();
         let each = namespaces.iter().map(|it| (it.id, it.retention, it.is_archived));
@@ -75,6 +76,8 @@ async fn lead(cold: &Cold) {
 
 #[derive(Default)]
 struct Keeper {
+    /// As it is stored.
+    keep: Option<Keep>,
     /// How many rows it has changed.
     changes: u64,
     /// The last pack that has had an early look.
@@ -87,13 +90,14 @@ impl Keeper {
     async fn round(&mut self, cold: &Cold, namespaces: &[Arc<Namespace>]) -> Result<(), Failure> {
         let catalogue = cold.catalogue()?;
         let totals = catalogue.0.totals().await?;
+        let keep = self.follow_keep(cold, !totals.is_empty()).await?;
         let having = |state| {
             Vec::from_iter(totals.iter().filter(|it| it.state == state).map(|it| it.namespace))
         };
         if !having(PackState::Uploading).is_empty() {
             self.give_up_uploads(cold, &catalogue).await?;
         }
-        let (used, retired) = (having(PackState::Used), having(PackState::Retired));
+        let used = having(PackState::Used);
         let mut archived = Vec::new();
         for &id in &used {
             let namespace = namespaces.iter().find(|it| it.id == id);
@@ -110,13 +114,32 @@ impl Keeper {
         for id in archived {
             self.make_archives(cold, &catalogue, id).await?;
         }
-        if retired.is_empty() {
-            lock(&cold.health).hold_deletions(None, Timestamp::MIN);
-        } else if self.next_deletion <= cold.clock.now() {
-            let known = namespaces.iter().map(|it| it.id).chain(retired).collect();
-            self.delete_retired(cold, &catalogue, &known).await?;
+        let may_be_due =
+            !having(PackState::Retired).is_empty() || !having(PackState::Archive).is_empty();
+        let mut held = None;
+        if may_be_due && self.next_deletion <= cold.clock.now() {
+            held = self.delete_due(cold, &catalogue, keep.in_force()).await?;
         }
+        lock(&cold.health).hold_deletions(keep.announcement().or(held), cold.clock.now());
         Ok(())
+    }
+
+    async fn follow_keep(&mut self, cold: &Cold, has_packs: bool) -> Result<Keep, Failure> {
+        if self.keep.is_none() {
+            self.keep = cold.tiered().meta_get(KEEP).await?.and_then(|it| Keep::decode(it).ok());
+        }
+        let keep = self.keep.unwrap_or_default().following(
+            cold.settings.keep,
+            has_packs,
+            &cold.clock.read(),
+        );
+        if self.keep != Some(keep) {
+            cold.tiered()
+                .meta_put(vec![(KEEP.to_owned(), Some(keep.encode_to_vec().into()))])
+                .await?;
+            (self.keep, self.next_deletion) = (Some(keep), Timestamp::MIN);
+        }
+        Ok(keep)
     }
 
     async fn give_up_uploads(&mut self, cold: &Cold, catalogue: &Catalogue) -> Result<(), Failure> {
@@ -185,55 +208,57 @@ impl Keeper {
         namespace: Uuid,
     ) -> Result<(), Failure> {
         cold.may_write().await?;
-        may_erase(cold, catalogue, &BTreeSet::from([namespace])).await?;
         let query = PackQuery { namespace: Some(namespace), ..in_state(PackState::Used) };
         let mut rows = catalogue.rows(query);
         while let Some(row) = rows.next().await? {
             if self.retire_if_unnamed(cold, catalogue, &row).await? {
                 continue;
             }
-            match cold.drop_gone_runs(catalogue, &row, None, false).await {
-                // Its runs must not expire, because no archive would have them.
-                Err(Failure::Bucket(error)) if error.fault.is_loss() => {
-                    lock(&cold.health).damage(row.id, &error, cold.clock.now());
-                    continue;
-                }
-                dropped => drop(dropped?),
+            let sifted = cold.sift(catalogue, PackName::of(&row), &Among::All).await;
+            // The runs of a lost pack must not expire, because no archive would have them.
+            let Some(sifted) = unless_lost(cold, &row, sifted)? else { continue };
+            if !sifted.gone.is_empty() && cold.host.has_older_member() {
+                continue;
             }
-            if let Some(row) = catalogue.0.get(row.id).await?.filter(|it| it.state == row.state) {
-                let archive = entering(&row, PackState::Archive, cold.clock.now());
-                self.changes += u64::from(catalogue.0.put(archive).await?);
-            }
+            let archive = entering(&row, PackState::Archive, cold.clock.now());
+            let archive = Note::of(&row).excluding(sifted.gone).written_to(archive);
+            self.changes += u64::from(catalogue.0.put(archive).await?);
         }
         Ok(())
     }
 
-    async fn delete_retired(
+    /// Returns why something that is due must stay.
+    async fn delete_due(
         &mut self,
         cold: &Cold,
         catalogue: &Catalogue,
-        namespaces: &BTreeSet<Uuid>,
-    ) -> Result<(), Failure> {
-        let (keep, began) = (cold.settings.keep, cold.clock.now());
+        keep: Duration,
+    ) -> Result<Option<String>, Failure> {
+        let began = cold.clock.now();
         let (mut next, mut is_allowed) = (began.after(keep), false);
-        let mut rows = catalogue.rows(in_state(PackState::Retired));
-        while let Some(row) = rows.next().await? {
-            let time = cold.clock.read();
-            let due = rules::deletable_at(&row, keep, &time);
-            if due > time.time() {
-                next = next.min(due);
-                continue;
+        for state in [PackState::Retired, PackState::Archive] {
+            let mut rows = catalogue.rows(in_state(state));
+            while let Some(row) = rows.next().await? {
+                if state == PackState::Archive && Note::of(&row).excluded.is_empty() {
+                    continue;
+                }
+                let time = cold.clock.read();
+                let due = rules::deletable_at(&row, keep, &time);
+                if due > time.time() {
+                    next = next.min(due);
+                    continue;
+                }
+                if !is_allowed && let Some(why) = cold.why_not_erase().await? {
+                    return Ok(Some(why));
+                }
+                is_allowed = true;
+                delete(cold, catalogue, &row).await?;
+                self.changes += 1;
             }
-            is_allowed = is_allowed || may_delete(cold, catalogue, namespaces).await?;
-            if !is_allowed {
-                return Ok(());
-            }
-            cold.delete_pack(catalogue, &row).await?;
-            self.changes += 1;
         }
-        // All retired rows are read for this, so it is not done for each pack that becomes due.
+        // All these rows are read for this, so it is not done for each pack that becomes due.
         self.next_deletion = next.max(began.after(keep / 32));
-        Ok(())
+        Ok(None)
     }
 }
 
@@ -264,65 +289,28 @@ fn in_state(state: PackState) -> PackQuery {
     PackQuery { state: Some(state), ..PackQuery::default() }
 }
 
-/// A copy of the database has the same catalogue as its original, and cannot know which packs that one still needs.
-async fn may_delete(
-    cold: &Cold,
-    catalogue: &Catalogue,
-    namespaces: &BTreeSet<Uuid>,
-) -> Result<bool, Failure> {
+/// Deletes what only backups have needed: a retired pack, or the runs that an archive excludes.
+async fn delete(cold: &Cold, catalogue: &Catalogue, row: &Pack) -> Result<(), Failure> {
+    // Another database may adopt the buckets during a long round.
     cold.may_write().await?;
-    let why = stranger(cold, catalogue, namespaces).await?.as_deref().map(another_copy);
-    let is_allowed = why.is_none();
-    lock(&cold.health).hold_deletions(why, cold.clock.now());
-    Ok(is_allowed)
-}
-
-/// Asked before runs are dropped from packs: a run that is gone here may live on in the original of this database.
-pub(crate) async fn may_erase(
-    cold: &Cold,
-    catalogue: &Catalogue,
-    namespaces: &BTreeSet<Uuid>,
-) -> Result<(), Failure> {
-    match stranger(cold, catalogue, namespaces).await? {
-        Some(url) => Err(Failure::Refused(format!("no run is erased now: {}", another_copy(&url)))),
-        None => Ok(()),
+    if row.state == PackState::Retired {
+        return cold.delete_pack(catalogue, row).await;
     }
+    let dropped = cold.drop_gone_runs(catalogue, row, &Among::excluded_by(row), false).await;
+    unless_lost(cold, row, dropped).map(drop)
 }
 
-fn another_copy(url: &str) -> String {
-    format!(
-        "{url} is new, and this database does not know it. Another copy of the database may use the bucket; start \
-         one of them with --cold-read-only. After a restore, this ends by itself within a day"
-    )
-}
-
-/// The URL of a new pack of these namespaces that the catalogue does not name.
-async fn stranger(
+/// A lost pack is reported, and holds up no other.
+fn unless_lost<T>(
     cold: &Cold,
-    catalogue: &Catalogue,
-    namespaces: &BTreeSet<Uuid>,
-) -> Result<Option<String>, Failure> {
-    let since = cold.clock.read().wall().before(cold.settings.keep.min(STRANGERS_COUNT_FOR));
-    // An id begins with its time in milliseconds.
-    let oldest = Uuid::from_u128(u128::from(since.millis().unsigned_abs()) << 80);
-    for bucket in cold.buckets().each() {
-        for &namespace in namespaces {
-            let first = PackName { namespace, id: oldest, generation: 1 }.folder();
-            let mut names = Vec::new();
-            for folder in
-                bucket.folders(Some(namespace)).await?.into_iter().filter(|it| *it >= first)
-            {
-                names.extend(bucket.list(folder).await?.into_iter().map(|(name, _)| name));
-            }
-            for name in names.into_iter().rev().take(NEWEST).filter(|name| name.id >= oldest) {
-                // A purge may have deleted it since the listing.
-                if catalogue.0.get(name.id).await?.is_none()
-                    && !bucket.size(name).await.is_err_and(|it| it.fault == Fault::Missing)
-                {
-                    return Ok(Some(bucket.url_of(name)));
-                }
-            }
+    row: &Pack,
+    result: Result<T, Failure>,
+) -> Result<Option<T>, Failure> {
+    match result {
+        Err(Failure::Bucket(error)) if error.fault.is_loss() => {
+            lock(&cold.health).damage(row.id, &error, cold.clock.now());
+            Ok(None)
         }
+        result => result.map(Some),
     }
-    Ok(None)
 }

@@ -67,8 +67,8 @@ pub(crate) struct Lane {
     /// Whether the store has confirmed the horizon. A node whose clock was ahead may have closed runs beyond it.
     is_confirmed: bool,
     sweep_at: Timestamp,
-    /// Whether its last move has failed.
-    pub(crate) is_failing: bool,
+    /// Set if its last move has failed. It reads no span before this time, because an empty one would look like a success.
+    pub(crate) retry_at: Option<Timestamp>,
 }
 
 impl Lane {
@@ -80,8 +80,8 @@ impl Lane {
         let at = stored.before(delay).min(now.before(delay.max(LAGS[2])));
         let cursor = |(lag, rest)| Cursor { lag, rest, at, due: now };
         let cursors = [first].into_iter().chain(later).map(cursor).collect();
-        let (spans, is_confirmed, is_failing) = Default::default();
-        Self { delay, cursors, spans, horizon: now, is_confirmed, sweep_at: now, is_failing }
+        let (spans, is_confirmed, retry_at) = Default::default();
+        Self { delay, cursors, spans, horizon: now, is_confirmed, sweep_at: now, retry_at }
     }
 
     /// A run may have closed at this time.

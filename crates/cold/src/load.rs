@@ -82,7 +82,8 @@ impl<'a> Load<'a> {
         if let Some(first) = runs.first().filter(|_| !self.is_admitted) {
             let due = close_time(first).after(self.delay).after(rules::gathering(self.delay));
             lock(&self.cold.health).overdue_since = Some(due);
-            self.cold.may_write().await?;
+            self.cold.nodes_may_write().await?;
+            self.cold.trusts_buckets().await?;
             self.is_admitted = true;
         }
         let mut added = 0;

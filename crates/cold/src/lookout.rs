@@ -5,24 +5,29 @@ use std::time::Duration;
 
 use base::sync::lock;
 use futures_util::future::join_all;
-use store::packs::{PackQuery, PackState};
+use store::packs::Identity;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use crate::failure::Failure;
 use crate::status::Witness;
-use crate::{Cold, ColdError, Fault, PackName};
+use crate::{Cold, ColdError, PackName};
 
 const TICK: Duration = Duration::from_millis(500);
 /// Between two looks while all is well.
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 /// Between two looks at a bucket that fails.
 const PAUSE_IN_TROUBLE_MAX: Duration = Duration::from_secs(30);
+const IDENTITY_EVERY: Duration = Duration::from_secs(10);
 
 pub(crate) async fn run(cold: Arc<Cold>) {
     let (mut probes, mut repairs) = (Pace::new(), Pace::new());
     let (mut failed, mut loss) = (0, None);
+    let mut database = Database::default();
     loop {
+        if database.has_changed(&cold).await {
+            probes.hurry();
+        }
         let counts = cold.reader().counts();
         let has_failed = std::mem::replace(&mut failed, counts.failed) != counts.failed;
         if has_failed || counts.last_loss != loss {
@@ -30,13 +35,14 @@ pub(crate) async fn run(cold: Arc<Cold>) {
             probes.hurry();
             let known = lock(&cold.health).damaged_packs();
             if let Some(pack) = loss.as_ref().and_then(pack_of).filter(|it| !known.contains(it)) {
-                drop(examine(&cold, pack).await);
+                drop(cold.examine(pack).await);
             }
         }
         if probes.is_due() {
-            let is_well = probe(&cold).await;
-            if is_well {
-                drop(sample(&cold).await);
+            let answers = probe(&cold).await;
+            let is_well = answers && (cold.settings.is_read_only || watch_owner(&cold).await);
+            if answers {
+                drop(sample(&cold, is_well).await);
             }
             probes.wait(is_well, PAUSE_IN_TROUBLE_MAX);
         }
@@ -46,11 +52,33 @@ pub(crate) async fn run(cold: Arc<Cold>) {
         } else if repairs.is_due() {
             for pack in damaged {
                 // The probes report a bucket that does not answer.
-                drop(examine(&cold, pack).await);
+                drop(cold.examine(pack).await);
             }
             repairs.wait(false, PAUSE_MAX);
         }
         sleep(TICK).await;
+    }
+}
+
+/// After a failover, the buckets should hear of the new primary before the operator takes the old one out of the URL.
+#[derive(Default)]
+struct Database {
+    identity: Option<Identity>,
+    writes: u64,
+    asked: Option<Instant>,
+}
+
+impl Database {
+    /// It only asks while the node writes, so an idle one sends no query.
+    async fn has_changed(&mut self, cold: &Cold) -> bool {
+        let has_written = std::mem::replace(&mut self.writes, cold.writes()) != self.writes;
+        if self.asked.is_some_and(|asked| !has_written || asked.elapsed() < IDENTITY_EVERY) {
+            return false;
+        }
+        self.asked = Some(Instant::now());
+        let Ok(catalogue) = cold.catalogue() else { return false };
+        let Ok(identity) = catalogue.0.identity().await else { return false };
+        self.identity.replace(identity) != self.identity
     }
 }
 
@@ -97,29 +125,27 @@ async fn probe(cold: &Cold) -> bool {
     is_well
 }
 
-/// Looks for the oldest packs. A wrong bucket answers a probe, and so does the folder of a disk that is not mounted.
-async fn sample(cold: &Cold) -> Result<(), Failure> {
-    let catalogue = cold.catalogue()?;
-    for state in [PackState::Used, PackState::Archive] {
-        let query = PackQuery { state: Some(state), limit: 1, ..PackQuery::default() };
-        let Some(row) = catalogue.0.list(query).await?.pop() else { continue };
-        let mut is_missing = true;
-        for bucket in cold.buckets().each() {
-            let size = bucket.size(PackName::of(&row)).await;
-            is_missing &= size.is_err_and(|it| it.fault == Fault::Missing);
-        }
-        if is_missing {
-            examine(cold, row.id).await?;
-        }
+/// Returns whether this database may use the buckets.
+async fn watch_owner(cold: &Cold) -> bool {
+    let result = cold.trusts_buckets().await;
+    let (now, mut health) = (cold.clock.now(), lock(&cold.health));
+    match &result {
+        Ok(()) => health.recover(Witness::Owner),
+        // Others report the database, and nodes that differ.
+        Err(Failure::Store(_) | Failure::Refused(_)) => {}
+        Err(failure) => _ = health.fail(Witness::Owner, failure, now),
     }
-    Ok(())
+    result.is_ok()
 }
 
-/// Notes whether a pack is still needed, and is missing or damaged.
-async fn examine(cold: &Cold, pack: Uuid) -> Result<(), Failure> {
-    match cold.catalogue()?.0.get(pack).await?.filter(|row| row.state.takes_pointers()) {
-        Some(row) => drop(cold.copies(&row).await?),
-        None => lock(&cold.health).forget_damage(pack),
+/// Looks for the oldest and the newest packs. A bucket that is new or in doubt is no second problem if another one has them.
+async fn sample(cold: &Cold, are_trusted: bool) -> Result<(), Failure> {
+    let should_be_complete = are_trusted && !lock(&cold.health).may_lack_packs;
+    for row in cold.catalogue()?.sample(Uuid::nil()).await? {
+        let lacking = cold.buckets().lacking(PackName::of(&row)).await?;
+        if lacking == cold.buckets().each().len() || (lacking > 0 && should_be_complete) {
+            cold.examine(row.id).await?;
+        }
     }
     Ok(())
 }

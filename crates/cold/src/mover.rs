@@ -85,7 +85,7 @@ impl Mover {
         if !self.lanes.values().any(Lane::has_backlog) {
             lock(&cold.health).overdue_since = None;
         }
-        if !self.lanes.values().any(|lane| lane.is_failing) {
+        if self.lanes.values().all(|lane| lane.retry_at.is_none()) {
             lock(&cold.health).recover(Witness::Mover);
         }
         self.store_cursors(cold).await?;
@@ -144,14 +144,17 @@ impl Mover {
 
 /// Moves one pack at most. Returns whether the lane had work. After a failure, the other lanes go on.
 async fn turn(cold: &Cold, source: &Source<'_>, lane: &mut Lane) -> bool {
+    if lane.retry_at.is_some_and(|due| due > cold.clock.now()) {
+        return false;
+    }
     let mut taken = Vec::new();
     if let Err(failure) = fill_and_ship(cold, source, lane, &mut taken).await {
         let due = cold.clock.now().after(cold.mover_fails(&failure));
         taken.into_iter().for_each(|span| lane.add(Span { due, ..span }));
-        lane.is_failing = true;
+        lane.retry_at = Some(due);
         return false;
     }
-    lane.is_failing &= taken.is_empty();
+    lane.retry_at = lane.retry_at.filter(|_| taken.is_empty());
     if let Some(horizon) = lane.horizon_to_confirm() {
         match close_beyond(cold, source, horizon).await {
             Ok(None) => {}

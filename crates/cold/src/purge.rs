@@ -10,9 +10,12 @@ use uuid::Uuid;
 
 use crate::catalogue::{Catalogue, Note};
 use crate::failure::Failure;
-use crate::keeper::may_erase;
-use crate::steps::Walk;
+use crate::steps::{Position, Walk};
 use crate::{Cold, ColdError, Fault, FindingKind, Object, PackName, Step, Summary};
+
+const PACKS: u32 = 1;
+const OBJECTS: u32 = 2;
+const VERSIONS: u32 = 3;
 
 /// Which runs a purge drops, among those that the database no longer has.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -22,26 +25,62 @@ pub struct Purge {
     pub workflow_id: Option<String>,
     /// Also in archives, whose runs are meant to outlive their retention.
     pub archives: bool,
+    /// Also in the packs that the catalogue does not name, which may have all that is left of the time after a backup.
+    pub unnamed: bool,
     /// Only counts.
     pub is_dry_run: bool,
 }
 
 impl Purge {
-    fn concerns(&self, row: &Pack) -> bool {
+    /// `None` if the pack does not concern this purge.
+    fn among(&self, row: &Pack) -> Option<Among<'_>> {
         match &self.workflow_id {
-            Some(id) => Summary::of(row).may_have_id(id),
-            None => self.archives || row.state != PackState::Archive,
+            Some(id) => Summary::of(row).may_have_id(id).then_some(Among::Workflow(id)),
+            None if self.archives || row.state != PackState::Archive => Some(Among::All),
+            None => (!Note::of(row).excluded.is_empty()).then(|| Among::excluded_by(row)),
         }
     }
+}
+
+/// The runs of a pack that are dropped if the database no longer has them.
+pub(crate) enum Among<'a> {
+    All,
+    Workflow(&'a str),
+    Runs(BTreeSet<Uuid>),
+}
+
+impl Among<'_> {
+    pub(crate) fn excluded_by(archive: &Pack) -> Self {
+        Self::Runs(Note::of(archive).excluded())
+    }
+
+    fn has(&self, key: &ExecutionKey) -> bool {
+        match self {
+            Self::All => true,
+            Self::Workflow(id) => *key.id == **id,
+            Self::Runs(runs) => runs.contains(&key.run_id),
+        }
+    }
+}
+
+/// A pack, compared with the database.
+pub(crate) struct Sifted {
+    /// The newest generation that is intact.
+    pub(crate) object: Object,
+    /// In ascending order.
+    pub(crate) generations: Vec<u32>,
+    pub(crate) gone: BTreeSet<Uuid>,
+    /// What dropping the runs that are gone does, without its bytes.
+    pub(crate) dropped: Dropped,
 }
 
 /// What a purge has done to one pack.
 #[derive(Default)]
 pub(crate) struct Dropped {
     /// Also if only an old generation was left.
-    is_changed: bool,
+    pub(crate) is_changed: bool,
     runs: u64,
-    bytes: u64,
+    pub(crate) bytes: u64,
     /// Runs of the wanted id that the database still has.
     kept: Vec<ExecutionKey>,
 }
@@ -52,25 +91,54 @@ impl Cold {
     /// # Errors
     /// The store or a bucket does not answer, the token is invalid, or this server may not write.
     pub async fn purge(&self, what: &Purge, token: &[u8]) -> Result<Step, WireError> {
+        let objection = match token.is_empty() {
+            true => self.why_not_erase().await,
+            false => self.may_write().await.map(|()| None),
+        };
         let (mut walk, catalogue) = (Walk::begin(token)?, self.catalogue()?);
-        self.may_write().await?;
-        let (namespace, after) = (what.namespace, walk.position.pack());
-        if after.is_none() {
-            let totals = catalogue.0.totals().await?;
-            let mut namespaces: BTreeSet<Uuid> = totals.iter().map(|it| it.namespace).collect();
-            namespaces.retain(|id| namespace.is_none_or(|wanted| wanted == *id));
-            may_erase(self, &catalogue, &namespaces).await?;
-        }
-        let mut rows = catalogue.rows(PackQuery { namespace, after, ..PackQuery::default() });
-        while !walk.is_over() {
-            let Some(row) = rows.next().await? else { return Ok(walk.end(true)) };
-            let id = row.id;
-            if what.concerns(&row) {
-                self.purge_pack(&catalogue, row, what, &mut walk).await?;
+        match objection {
+            Ok(None) => {}
+            Ok(Some(why)) => {
+                return Err(Failure::Refused(format!("no run is erased now: {why}")).into());
             }
-            walk.position.pass_pack(id);
+            Err(Failure::Doubt(doubt)) if doubt.cause.is_of_bucket() => {
+                walk.find(FindingKind::Missing, doubt);
+                return Ok(walk.end(true));
+            }
+            Err(failure) => return Err(failure.into()),
         }
-        Ok(walk.end(false))
+        while walk.position.phase <= VERSIONS && !walk.is_over() {
+            let is_done = match walk.position.phase {
+                PACKS => self.purge_packs(&catalogue, what, &mut walk).await?,
+                OBJECTS => self.purge_objects(&catalogue, what, &mut walk).await?,
+                _ => self.purge_versions(&catalogue, what, &mut walk).await?,
+            };
+            if is_done {
+                walk.position = Position::at(walk.position.phase + 1, Uuid::nil(), 0);
+            }
+        }
+        let is_done = walk.position.phase > VERSIONS;
+        Ok(walk.end(is_done))
+    }
+
+    async fn purge_packs(
+        &self,
+        catalogue: &Catalogue,
+        what: &Purge,
+        walk: &mut Walk,
+    ) -> Result<bool, Failure> {
+        let (namespace, after) = (what.namespace, walk.position.pack());
+        let mut rows = catalogue.rows(PackQuery { namespace, after, ..PackQuery::default() });
+        while let Some(row) = rows.next().await? {
+            walk.position.pass_pack(row.id);
+            if what.among(&row).is_some() {
+                self.purge_pack(catalogue, row, what, walk).await?;
+            }
+            if walk.is_over() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     async fn purge_pack(
@@ -86,11 +154,8 @@ impl Cold {
             let Some(present) = catalogue.0.get(row.id).await? else { return Ok(()) };
             row = present;
         }
-        if !what.concerns(&row) {
-            return Ok(());
-        }
-        let id = what.workflow_id.as_deref();
-        let dropped = match self.drop_gone_runs(catalogue, &row, id, what.is_dry_run).await {
+        let Some(among) = what.among(&row) else { return Ok(()) };
+        let dropped = match self.drop_gone_runs(catalogue, &row, &among, what.is_dry_run).await {
             Err(Failure::Bucket(error)) if error.fault == Fault::Missing => {
                 return self.purge_missing(catalogue, &row, what, &error, walk).await;
             }
@@ -99,6 +164,11 @@ impl Cold {
             }
             dropped => dropped?,
         };
+        self.count(dropped, walk);
+        Ok(())
+    }
+
+    pub(crate) fn count(&self, dropped: Dropped, walk: &mut Walk) {
         walk.step.packs += u64::from(dropped.is_changed);
         walk.step.runs += dropped.runs;
         walk.step.bytes += dropped.bytes;
@@ -108,7 +178,6 @@ impl Cold {
                 format!("{} still exists; delete it first", self.name_of(&key)),
             );
         }
-        Ok(())
     }
 
     /// A pack that should exist may be on a disk that is not mounted, so its runs do not count as erased.
@@ -142,7 +211,9 @@ impl Cold {
         error: &ColdError,
         walk: &mut Walk,
     ) -> Result<Dropped, Failure> {
-        if what.workflow_id.is_some() || !catalogue.naming(row, 1).await?.is_empty() {
+        if !matches!(what.among(row), Some(Among::All))
+            || !catalogue.naming(row, 1).await?.is_empty()
+        {
             walk.find(FindingKind::Damaged, format!("{error}; nothing is dropped from it"));
             return Ok(Dropped::default());
         }
@@ -152,26 +223,34 @@ impl Cold {
         Ok(Dropped { is_changed: true, runs: row.runs, bytes: row.bytes, kept: Vec::new() })
     }
 
-    /// Replaces a pack by a generation without the runs that the database no longer has, or without those of one id among them.
+    pub(crate) async fn sift(
+        &self,
+        catalogue: &Catalogue,
+        name: PackName,
+        among: &Among<'_>,
+    ) -> Result<Sifted, Failure> {
+        let generations = self.buckets().generations(name.namespace, name.id).await?;
+        let object = self.newest_intact(name, &generations).await?;
+        let mut keys = Vec::from_iter(object.entries().iter().map(|entry| entry.key.clone()));
+        keys.retain(|key| among.has(key));
+        let gone = BTreeSet::from_iter(catalogue.gone_among(&keys).await?);
+        keys.retain(|key| matches!(among, Among::Workflow(_)) && !gone.contains(&key.run_id));
+        let is_changed = !gone.is_empty() || generations.len() > 1;
+        let dropped = Dropped { is_changed, runs: gone.len() as u64, bytes: 0, kept: keys };
+        Ok(Sifted { object, generations, gone, dropped })
+    }
+
+    /// Replaces a pack by a generation without the runs that the database no longer has.
     pub(crate) async fn drop_gone_runs(
         &self,
         catalogue: &Catalogue,
         row: &Pack,
-        workflow_id: Option<&str>,
+        among: &Among<'_>,
         is_dry_run: bool,
     ) -> Result<Dropped, Failure> {
-        let generations = self.buckets().generations(row.namespace, row.id).await?;
         let name = PackName::of(row);
-        // Of two purges that begin with the same list, only one can write the next generation.
-        let newest = generations.last().copied().unwrap_or(name.generation);
-        let object = self.newest_intact(name, &generations).await?;
-        let keys = object.entries().iter().map(|entry| &entry.key);
-        let mut keys =
-            Vec::from_iter(keys.filter(|key| workflow_id.is_none_or(|id| *key.id == *id)).cloned());
-        let gone = BTreeSet::from_iter(catalogue.gone_among(&keys).await?);
-        keys.retain(|key| workflow_id.is_some() && !gone.contains(&key.run_id));
-        let is_changed = !gone.is_empty() || generations.len() > 1;
-        let mut dropped = Dropped { is_changed, runs: gone.len() as u64, bytes: 0, kept: keys };
+        let Sifted { object, generations, gone, mut dropped } =
+            self.sift(catalogue, name, among).await?;
         if is_dry_run {
             return Ok(dropped);
         }
@@ -184,12 +263,11 @@ impl Cold {
         if gone.len() == object.entries().len() {
             self.retire_and_delete(catalogue, row).await?;
             dropped.bytes = before;
-        } else if is_changed {
-            let next = object.without(gone, newest + 1).await?;
-            self.replace(&next, &generations).await?;
+        } else if dropped.is_changed {
+            let next = self.replace(&object, gone, &generations).await?;
             self.describe(catalogue, &next).await?;
             dropped.bytes = before.saturating_sub(next.bytes().len() as u64);
-        } else if newest > name.generation {
+        } else if object.name() > name {
             self.describe(catalogue, &object).await?;
         }
         Ok(dropped)
@@ -211,7 +289,15 @@ impl Cold {
     }
 
     /// The old generations go before the row changes. So if this breaks off, the row still leads the same purge to them.
-    async fn replace(&self, next: &Object, old: &[u32]) -> Result<(), Failure> {
+    pub(crate) async fn replace(
+        &self,
+        object: &Object,
+        gone: BTreeSet<Uuid>,
+        old: &[u32],
+    ) -> Result<Object, Failure> {
+        // Of two purges that begin with the same list, only one can write the next generation.
+        let newest = old.last().copied().unwrap_or(object.name().generation);
+        let next = object.without(gone, newest + 1).await?;
         match self.buckets().put(next.name(), next.bytes()).await {
             Err(error) if error.fault.is_loss() => {
                 // A sound object is that of another purge, and may be the only generation by now.
@@ -229,7 +315,7 @@ impl Cold {
         for &generation in old {
             self.buckets().delete(PackName { generation, ..next.name() }).await?;
         }
-        Ok(())
+        Ok(next)
     }
 
     /// Makes a pack's row describe a newer generation.
@@ -237,8 +323,10 @@ impl Cold {
         let name = object.name();
         while let Some(row) = catalogue.0.get(name.id).await? {
             let next = Pack { revision: row.revision + 1, ..object.row(row.state, row.since) };
+            let runs = BTreeSet::from_iter(object.entries().iter().map(|entry| entry.key.run_id));
+            let note = Note::of(&row).excluding(&Note::of(&row).excluded() & &runs);
             if PackName::of(&row).generation >= name.generation
-                || catalogue.0.put(Note::of(&row).written_to(next)).await?
+                || catalogue.0.put(note.written_to(next)).await?
             {
                 return Ok(());
             }

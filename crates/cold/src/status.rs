@@ -28,6 +28,8 @@ pub struct Status {
     pub stalled: Duration,
     /// Why the keeper deletes nothing.
     pub deletions_held: Option<Trouble>,
+    /// A bucket that is still getting the earlier packs.
+    pub filling: Option<Trouble>,
     /// This and the other counters begin with the start of the node.
     pub moved_runs: u64,
     pub moved_bytes: u64,
@@ -52,6 +54,9 @@ pub struct Trouble {
 pub(crate) enum Witness {
     Mover,
     Keeper,
+    Filler,
+    /// The lookout, when it reads the owner records.
+    Owner,
     /// Of the bucket with this index.
     Probe(usize),
 }
@@ -65,6 +70,9 @@ pub(crate) struct Health {
     /// Runs whose damaged journals are in the log.
     unreadable: BTreeSet<Uuid>,
     held: Option<Trouble>,
+    filling: Option<Trouble>,
+    /// Whether the buckets must be compared with the catalogue, because one is new.
+    pub(crate) may_lack_packs: bool,
     /// When the oldest run that waits should have moved.
     pub(crate) overdue_since: Option<Timestamp>,
     pub(crate) moved_runs: u64,
@@ -93,6 +101,7 @@ impl Health {
             behind: self.overdue_since.map_or(Duration::ZERO, |since| now.since(since)),
             stalled: mover.map_or(Duration::ZERO, |(_, trouble)| now.since(trouble.since)),
             deletions_held: self.held.clone(),
+            filling: self.filling.clone(),
             moved_runs: self.moved_runs,
             moved_bytes: self.moved_bytes,
             recalled_runs: self.recalled_runs,
@@ -105,6 +114,7 @@ impl Health {
         let bucket = match (witness, failure) {
             (Witness::Probe(index), _) => Some(index),
             (_, Failure::Bucket(error)) => Some(self.bucket_of(error)),
+            (_, Failure::Doubt(doubt)) => self.urls.iter().position(|url| *url == doubt.url),
             _ => None,
         };
         let before = self.troubles.get(&witness);
@@ -154,10 +164,24 @@ impl Health {
 
     pub(crate) fn hold_deletions(&mut self, why: Option<String>, now: Timestamp) {
         if let (None, Some(why)) = (&self.held, &why) {
-            tracing::warn!(why, "no pack is deleted");
+            tracing::warn!(why, "no pack is deleted yet");
         }
         let since = self.held.as_ref().map_or(now, |held| held.since);
         self.held = why.map(|text| Trouble { text, since });
+    }
+
+    pub(crate) fn begin_filling(&mut self, url: &str, now: Timestamp) {
+        if self.filling.is_none() {
+            tracing::warn!(url, "a bucket lacks earlier packs; the server copies them");
+            self.filling = Some(Trouble { text: format!("{url} lacks earlier packs"), since: now });
+        }
+    }
+
+    pub(crate) fn end_filling(&mut self) {
+        self.recover(Witness::Filler);
+        if self.filling.take().is_some() && !self.may_lack_packs {
+            tracing::info!("the earlier packs are copied");
+        }
     }
 
     /// The oldest.

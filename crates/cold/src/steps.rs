@@ -31,6 +31,8 @@ pub struct Step {
     pub runs: u64,
     /// Of the packs; for a purge, by how much they have shrunk.
     pub bytes: u64,
+    /// The old versions of objects that a purge has deleted.
+    pub versions: u64,
     pub findings: Vec<Finding>,
 }
 
@@ -54,6 +56,8 @@ pub enum FindingKind {
     Repaired,
     /// Something stays in the bucket on purpose.
     Kept,
+    /// A purge has left something that it should have erased.
+    Unerased,
 }
 
 impl FindingKind {
@@ -66,12 +70,13 @@ impl FindingKind {
             Self::Unnamed => "unnamed",
             Self::Repaired => "repaired",
             Self::Kept => "kept",
+            Self::Unerased => "unerased",
         }
     }
 
     #[must_use]
     pub fn is_fault(self) -> bool {
-        matches!(self, Self::Missing | Self::Damaged | Self::Lost)
+        matches!(self, Self::Missing | Self::Damaged | Self::Lost | Self::Unerased)
     }
 }
 
@@ -93,6 +98,9 @@ pub(crate) struct Position {
     close_time: i64,
     #[prost(int64, tag = "6")]
     start_time: i64,
+    /// Of the last object.
+    #[prost(string, tag = "7")]
+    pub(crate) key: String,
 }
 
 impl Position {

@@ -138,7 +138,7 @@ impl Bucket {
         options: PutOptions,
     ) -> Result<PutResult> {
         let fault = *self.fault.lock();
-        *self.unread.lock() = Some(path.clone());
+        *self.unread.lock() = is_pack(path).then(|| path.clone());
         match fault {
             Some(Fault::Full) => Err(failure("there is no room")),
             Some(Fault::Forgets) => InMemory::new().put_opts(path, payload, options).await,
@@ -182,13 +182,15 @@ impl ObjectStore for Port {
         payload: PutPayload,
         options: PutOptions,
     ) -> Result<PutResult> {
-        if Plant::NoReadBack.is_set() {
+        if Plant::NoReadBack.is_set() && is_pack(path) {
             self.own_copies.put(path, payload.clone()).await?;
         }
         let path = path.clone();
         let put = |bucket: Arc<Bucket>, by| async move {
             trace::detail(format_args!("{by:?} puts {path}"));
-            ambush::reach(Step::Upload, by);
+            if is_pack(&path) {
+                ambush::reach(Step::Upload, by);
+            }
             bucket.put(&path, payload, options).await
         };
         self.ask(put).await
@@ -263,6 +265,10 @@ impl fmt::Debug for Port {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(to, "the way from {:?} to {self}", self.from)
     }
+}
+
+fn is_pack(path: &Path) -> bool {
+    path.extension() == Some("pack")
 }
 
 fn failure(cause: impl fmt::Display) -> Error {

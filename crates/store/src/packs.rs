@@ -23,6 +23,25 @@ pub(crate) const FEW_POINTERS: usize = 16;
 /// Long reads take turns with the lists of namespaces, as if they were those of this one.
 pub(crate) const TURN: Uuid = Uuid::max();
 
+/// A backup of a SQLite file with packs has this note, and so has the file that is restored from one.
+pub const COPY_NOTE: &str = "cold/buckets/copied";
+
+/// What tells a database from its copies, which have the same content. A store that knows none of this gives the default.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Identity {
+    /// The path of the file, or the sorted hosts of the URL.
+    pub address: String,
+    /// The inode of the file, or the ids of the database and of one table.
+    pub object: u64,
+    /// When the file was created, or PostgreSQL's system identifier.
+    pub origin: Option<u64>,
+    /// When the database server started, in microseconds since the epoch.
+    pub started: Option<u64>,
+    /// How often the active site has changed.
+    pub switches: u64,
+}
+
 /// What stands in a journal for the records that are in a pack.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pointer {
@@ -187,6 +206,11 @@ pub struct Recall {
 pub trait Packs: Send + Sync {
     /// Creates the catalogue if it is missing. That raises the format, so programs that know no pointers refuse the store.
     fn prepare(&self) -> StoreFuture<()>;
+
+    /// It needs no catalogue.
+    fn identity(&self) -> StoreFuture<Identity> {
+        crate::ready(Ok(Identity::default()))
+    }
 
     fn get(&self, id: Uuid) -> StoreFuture<Option<Pack>>;
 

@@ -201,6 +201,7 @@ describers! { |r, to, frontend|
     own::CheckColdStoreRequest => to.step(&r.next_page_token).flag("repair", r.repair);
     own::RecallColdRunsRequest => to.step(&r.next_page_token).flag("stop", r.stop);
     own::PurgeColdRunsRequest => purge(to, r);
+    own::AdoptColdStoreRequest => to.step(&[]).flag("dry run", r.dry_run);
 }
 
 const DEPLOYMENT: &str = "WorkerDeployment";
@@ -466,6 +467,7 @@ fn attribute((name, kind): (&String, &i32)) -> String {
 fn purge(to: &mut Description, request: &own::PurgeColdRunsRequest) {
     to.step(&request.next_page_token)
         .flag("archives", request.archives)
+        .flag("unnamed", request.unnamed)
         .flag("dry run", request.dry_run);
     if !request.namespace.is_empty() {
         to.within(&request.namespace);

@@ -71,6 +71,7 @@ fn shown(status: Status, node: &str, age: Duration) -> ColdStore {
             && (status.stalled >= STALLED_MAX || status.behind.min(age) >= BEHIND_MAX),
         obstacle: status.obstacle.map(trouble),
         deletions_held: status.deletions_held.map(trouble),
+        filling: status.filling.map(trouble),
     }
 }
 
@@ -105,6 +106,7 @@ fn worst(mut all: ColdStore, other: ColdStore) -> ColdStore {
         is_far_behind: all.is_far_behind || other.is_far_behind,
         obstacle: all.obstacle.or(other.obstacle),
         deletions_held: all.deletions_held.or(other.deletions_held),
+        filling: all.filling.or(other.filling),
         ..all
     }
 }

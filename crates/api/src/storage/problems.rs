@@ -15,6 +15,7 @@ use crate::Frontend;
 
 pub const DISK_FILLS_UP: &str = "DiskFillsUp";
 const BUCKET_FAILS: &str = "BucketFails";
+const BUCKET_INCOMPLETE: &str = "BucketIncomplete";
 const PACK_UNREADABLE: &str = "PackUnreadable";
 const MOVER_BEHIND: &str = "MoverBehind";
 const PACKS_NOT_DELETED: &str = "PacksNotDeleted";
@@ -72,11 +73,18 @@ pub(super) fn of_cold_store(cold: &ColdStore) -> Vec<ClusterProblem> {
         since: held.since,
         ..problem(
             PACKS_NOT_DELETED,
-            "The server deletes no packs, so the buckets grow.".to_owned(),
+            "The server holds back the deletion of packs.".to_owned(),
             sentence(held),
         )
     });
-    of_packs(&cold.unreadable_packs).into_iter().chain(buckets).chain(behind).chain(held).collect()
+    let others = [cold.filling.as_ref().map(of_filling), behind, held].into_iter().flatten();
+    of_packs(&cold.unreadable_packs).into_iter().chain(buckets).chain(others).collect()
+}
+
+fn of_filling(filling: &ColdTrouble) -> ClusterProblem {
+    let advice = "The server copies them, as `steadfast cold check --repair` does. Keep the other buckets until it has finished.";
+    let problem = problem(BUCKET_INCOMPLETE, sentence(filling), advice.to_owned());
+    ClusterProblem { since: filling.since, ..problem }
 }
 
 fn of_bucket(ColdBucket { url, trouble }: &ColdBucket) -> Option<ClusterProblem> {

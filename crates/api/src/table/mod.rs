@@ -269,6 +269,7 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(cold_store::check,                                Cluster,    nothing,             Admin).waits().runs_to_end(),
         rpc(cold_store::recall,                               Cluster,    nothing,             Admin).waits().runs_to_end(),
         rpc(cold_store::purge,                                Cluster,    nothing,             Admin).waits().runs_to_end(),
+        rpc(cold_store::adopt,                                Cluster,    nothing,             Admin).waits().runs_to_end(),
 
         // The server
         rpc(describe_storage::handle,                         Namespace,  nothing,             Read).no_quota(),

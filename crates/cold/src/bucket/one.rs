@@ -12,6 +12,7 @@ use object_store::{GetOptions, ListResult, ObjectStore, ObjectStoreExt as _, Put
 use uuid::Uuid;
 
 use super::url::Location;
+use super::versions::{Page, Versions};
 use super::{BucketUrl, Credentials, OBJECT_BYTES_MAX, Variables, failure, folder, s3};
 use crate::error::{ColdError, Fault};
 use crate::format::{Damage, Folder, Object, PackName};
@@ -21,6 +22,9 @@ const READ_TIME: Duration = Duration::from_secs(5);
 const OTHER_TIME: Duration = Duration::from_secs(30);
 /// A request gets one more second for so many bytes.
 const BYTES_PER_SECOND_MIN: u64 = 256 << 10;
+/// The name of the object that says which database owns the bucket.
+const OWNER: &str = "owner";
+const OWNER_BYTES_MAX: u64 = 64 << 10;
 
 #[derive(Debug)]
 pub struct Bucket {
@@ -28,6 +32,8 @@ pub struct Bucket {
     /// The URL without its parameters.
     base: String,
     objects: Objects,
+    /// Only for `s3://`.
+    versions: Option<Versions>,
 }
 
 #[derive(Debug)]
@@ -42,15 +48,18 @@ impl Bucket {
         credentials: &Credentials,
         variables: Variables<'_>,
     ) -> Result<Self, String> {
-        let objects = match &url.0 {
-            Location::Folder(root) => Objects::Folder(root.clone()),
-            Location::S3(url) => Objects::Other(s3::open(url, credentials, variables)?),
+        let (objects, versions) = match &url.0 {
+            Location::Folder(root) => (Objects::Folder(root.clone()), None),
+            Location::S3(url) => {
+                let (objects, versions) = s3::open(url, credentials, variables)?;
+                (Objects::Other(objects), Some(versions))
+            }
         };
-        Ok(Self { url: url.to_string(), base: url.base(), objects })
+        Ok(Self { url: url.to_string(), base: url.base(), objects, versions })
     }
 
     pub(super) fn on(url: String, objects: Arc<dyn ObjectStore>) -> Self {
-        Self { base: url.clone(), url, objects: Objects::Other(objects) }
+        Self { base: url.clone(), url, objects: Objects::Other(objects), versions: None }
     }
 
     #[must_use]
@@ -87,14 +96,9 @@ impl Bucket {
                 Err(error) => Err(error),
             }
         };
-        self.ask(None, with_transfer(OTHER_TIME, size), put).await.map_err(|mut error| {
-            // S3 has no code for this, so many servers only say that they fail.
-            if error.fault != Fault::Full && matches!(self.objects, Objects::Other(_)) {
-                error.cause +=
-                    " (it can be listed but not written, so it may be full or read-only)";
-            }
-            error
-        })?;
+        self.ask(None, with_transfer(OTHER_TIME, size), put)
+            .await
+            .map_err(|it| self.unwritable(it))?;
         match self.read_within(name, 0..size, OTHER_TIME).await? {
             (stored, stored_size) if stored == object && stored_size == size => Ok(()),
             _ => Err(self.damaged(name, "it differs from what was written")),
@@ -187,6 +191,66 @@ impl Bucket {
         self.ask(None, OTHER_TIME, list).await
     }
 
+    pub(super) async fn lacks(&self, name: PackName) -> Result<bool, ColdError> {
+        // The list of a network file system may be out of date.
+        Ok(self.generations(name).await?.pop() < Some(name.generation)
+            && self.size(name).await.is_err_and(|error| error.fault == Fault::Missing))
+    }
+
+    /// The bytes of the owner record, if the bucket has one.
+    pub(crate) async fn owner_record(&self) -> Result<Option<Bytes>, ColdError> {
+        // Unlike a read, a list tells a missing object from a missing bucket on every server.
+        let listed = self.children(None, READ_TIME).await?.objects;
+        match listed.iter().find(|object| object.location.as_ref() == OWNER) {
+            None => return Ok(None),
+            Some(object) if object.size == 0 => return Ok(Some(Bytes::new())),
+            Some(_) => {}
+        }
+        let read = |objects: Arc<dyn ObjectStore>| async move {
+            objects.get_range(&Path::from(OWNER), 0..OWNER_BYTES_MAX).await
+        };
+        self.ask(None, READ_TIME, read).await.map(Some)
+    }
+
+    /// Returns whether the bucket has made it a new version.
+    pub(crate) async fn put_owner_record(&self, record: Bytes) -> Result<bool, ColdError> {
+        let put = |objects: Arc<dyn ObjectStore>| async move {
+            objects.put(&Path::from(OWNER), record.into()).await
+        };
+        let written = self.ask(None, OTHER_TIME, put).await.map_err(|it| self.unwritable(it))?;
+        Ok(written.version.is_some_and(|id| id != "null"))
+    }
+
+    /// It writes the owner record again, which needs no right to read the bucket's settings.
+    pub(crate) async fn keeps_versions(&self) -> Result<bool, ColdError> {
+        let record =
+            self.owner_record().await?.ok_or_else(|| self.away("it has lost its owner record"))?;
+        self.put_owner_record(record).await
+    }
+
+    /// The next objects after a key, of one namespace or of all. A folder has no versions, so its page is empty.
+    pub(crate) async fn versions(
+        &self,
+        namespace: Option<Uuid>,
+        after: &str,
+    ) -> Result<Page, ColdError> {
+        let Some(versions) = &self.versions else { return Ok(Page::default()) };
+        self.within(None, OTHER_TIME, versions.list(namespace, after)).await
+    }
+
+    pub(crate) async fn delete_version(&self, key: &str, id: &str) -> Result<(), ColdError> {
+        let Some(versions) = &self.versions else { return Ok(()) };
+        self.within(None, OTHER_TIME, versions.delete(key, id)).await
+    }
+
+    /// S3 has no code for a full bucket, so many servers only say that they fail.
+    fn unwritable(&self, mut error: ColdError) -> ColdError {
+        if error.fault != Fault::Full && matches!(self.objects, Objects::Other(_)) {
+            error.cause += " (it can be listed but not written, so it may be full or read-only)";
+        }
+        error
+    }
+
     pub(crate) fn damaged(&self, name: PackName, damage: Damage) -> ColdError {
         self.error(Some(name), (Fault::Damaged, damage.to_owned()))
     }
@@ -240,6 +304,15 @@ impl Bucket {
             };
             request(objects).await.map_err(|error| failure::of(&error))
         };
+        self.within(read, time, answer).await
+    }
+
+    async fn within<T>(
+        &self,
+        read: Option<PackName>,
+        time: Duration,
+        answer: impl Future<Output = Result<T, failure::Failure>>,
+    ) -> Result<T, ColdError> {
         match tokio::time::timeout(time, answer).await {
             Ok(answer) => answer.map_err(|failure| self.error(read, failure)),
             Err(_) => Err(self.away(&format!("no answer within {} s", time.as_secs()))),

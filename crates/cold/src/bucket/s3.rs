@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use http_body_util::{BodyExt as _, Full};
 use net::web_client::{CaFile, SendError, WebClient};
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
@@ -14,6 +14,7 @@ use object_store::prefix::PrefixStore;
 use object_store::{BackoffConfig, ClientOptions, ObjectStore, RetryConfig};
 
 use super::url::{S3Url, endpoint, is_name};
+use super::versions::Versions;
 use super::{Credentials, OBJECT_BYTES_MAX, Variables};
 
 /// The library reads these as they are. It gets no other variable, so none can switch off a signature or a condition.
@@ -33,15 +34,21 @@ pub(super) fn open(
     url: &S3Url,
     credentials: &Credentials,
     variables: Variables<'_>,
-) -> Result<Arc<dyn ObjectStore>, String> {
+) -> Result<(Arc<dyn ObjectStore>, Versions), String> {
     // A reader has another bucket to try or a caller who waits, and the mover tries again anyway.
     let backoff = BackoffConfig { max_backoff: Duration::from_millis(300), ..Default::default() };
     let retry = RetryConfig { backoff, max_retries: 2, retry_timeout: Duration::from_secs(30) };
+    let web = Web(WebClient::new(256 << 10).trusting(CaFile::named_by("AWS_CA_BUNDLE", variables)));
     let mut builder = address(url, variables)?
-        .with_http_connector(Web(WebClient::new(256 << 10).trusting(CaFile::named_by("AWS_CA_BUNDLE", variables))))
+        .with_http_connector(web.clone())
         .with_retry(retry)
         // Not every service has it.
         .with_disable_bulk_delete(true);
+    // Object Lock demands a checksum. The variable is how AWS's own clients serve a service that refuses one.
+    let checksums = variables("AWS_REQUEST_CHECKSUM_CALCULATION").unwrap_or_default();
+    if !checksums.trim().eq_ignore_ascii_case("when_required") {
+        builder = builder.with_checksum_algorithm(Checksum::SHA256);
+    }
     let mut passed = ENCRYPTION.to_vec();
     match credentials.provider(url.profile.as_deref(), variables)? {
         Some(keys) => builder = builder.with_credentials(keys),
@@ -52,8 +59,16 @@ pub(super) fn open(
             builder = builder.with_config(key, value.trim());
         }
     }
+    let setting = |key| builder.get_config_value(&key).unwrap_or_default();
+    let (mut root, region) =
+        (setting(AmazonS3ConfigKey::Endpoint), setting(AmazonS3ConfigKey::Region));
+    if setting(AmazonS3ConfigKey::VirtualHostedStyleRequest) != "true" {
+        root = format!("{}/{}", root.trim_end_matches('/'), url.bucket);
+    }
     let bucket = builder.build().map_err(|error| error.to_string())?;
-    Ok(Arc::new(PrefixStore::new(bucket, url.prefix.clone())))
+    let (client, keys) = (HttpClient::new(web), Arc::clone(bucket.credentials()));
+    let versions = Versions { client, keys, region, root, prefix: url.prefix.clone() };
+    Ok((Arc::new(PrefixStore::new(bucket, url.prefix.clone())), versions))
 }
 
 /// Where requests go. The URL's parameters count before the environment.
@@ -107,7 +122,7 @@ impl HttpService for Web {
             Err(error @ SendError::NotSent(_)) => {
                 Err(HttpError::new(HttpErrorKind::Connect, error))
             }
-            // The library repeats this kind. That is safe for a put, too, because no object is overwritten.
+            // The library repeats this kind. That is safe for a put, too, because no pack is overwritten.
             Err(error @ SendError::Broken(_)) => Err(HttpError::new(HttpErrorKind::Request, error)),
         }
     }

@@ -54,7 +54,7 @@ impl Bucket {
     }
 
     pub(crate) fn objects(&self) -> usize {
-        self.state.lock().unwrap().objects.len()
+        self.state.lock().unwrap().objects.keys().filter(|name| is_pack(name)).count()
     }
 
     /// It refuses uploads until the next trap is set.
@@ -67,7 +67,7 @@ impl Bucket {
         self.state.lock().unwrap().refusals > 0
     }
 
-    /// For a request about an object. The result ends when the trap has sprung.
+    /// For a request about a pack. The result ends when the trap has sprung.
     pub(crate) fn trap(
         &self,
         method: Method,
@@ -92,6 +92,7 @@ async fn serve(state: Arc<Mutex<State>>, request: Request) -> Response {
         let mut state = state.lock().unwrap();
         let trap = state.trap.take_if(|trap| {
             trap.method == head.method
+                && is_pack(name)
                 && trap.spared.checked_sub(1).map(|it| trap.spared = it).is_none()
         });
         let moment = trap.as_ref().map_or(Moment::Answered, |trap| trap.moment);
@@ -117,12 +118,12 @@ impl State {
     ) -> Response {
         let ok = Response::builder().header(header::ETAG, "\"1\"");
         match (method.as_str(), self.objects.get(name)) {
-            ("PUT", _) if self.is_full => {
+            ("PUT", _) if self.is_full && is_pack(name) => {
                 self.refusals += 1;
                 error(403, "QuotaExceeded")
             }
-            ("PUT", Some(_)) => error(412, "PreconditionFailed"),
-            ("PUT", None) => {
+            ("PUT", Some(_)) if is_pack(name) => error(412, "PreconditionFailed"),
+            ("PUT", _) => {
                 self.objects.insert(name.to_owned(), body);
                 ok.body(Body::empty()).unwrap()
             }
@@ -166,6 +167,10 @@ impl State {
         let entries = String::from_iter(BTreeSet::from_iter(self.objects.iter().filter_map(entry)));
         Response::new(format!("<ListBucketResult>{entries}</ListBucketResult>").into())
     }
+}
+
+fn is_pack(name: &str) -> bool {
+    name.ends_with(".pack")
 }
 
 fn error(status: u16, code: &str) -> Response {

@@ -53,7 +53,7 @@ pub(super) fn of_cold_restore(in_buckets: InBuckets) -> String {
         packs => format!(
             "note: this database alone is not complete: it needs {} in the cold store. Start the server with its\n\
              --cold-store, and run `steadfast cold check`: packs may be gone if the backup is older than --cold-keep.\n\
-             If the original database is still in use, start this copy only with --cold-read-only.\n",
+             It only reads the buckets until you run `steadfast cold adopt`. For a trial copy, use --cold-read-only instead.\n",
             counted(packs, "pack")
         ),
     }

@@ -8,7 +8,7 @@ use cold::Host;
 use engine::Namespace;
 use futures_util::future::BoxFuture;
 use node::Node;
-use node::peers::LEADER_SHARD;
+use node::peers::{Contact, LEADER_SHARD, SAFEGUARDS_LEVEL};
 use node::registry::namespaces::Namespaces;
 use uuid::Uuid;
 
@@ -64,6 +64,11 @@ impl Host for NodeHost {
     fn has_member(&self, node: Uuid) -> bool {
         let peers = self.node.peers.as_ref();
         node == self.id || peers.is_some_and(|peers| peers.view().member(node).is_some())
+    }
+
+    fn has_older_member(&self) -> bool {
+        let mut others = self.node.peers.iter().flat_map(|peers| peers.others());
+        others.any(|member| Contact::of(&member).is_below(SAFEGUARDS_LEVEL))
     }
 
     fn is_recalling(&self) -> bool {

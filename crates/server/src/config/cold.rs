@@ -146,8 +146,14 @@ pub(crate) enum ColdCommand {
     ///
     /// Without it, their bytes stay until the last run of their pack is gone, and --cold-keep longer. Runs that the database
     /// still has are never erased: delete them first. A restored backup cannot read the erased runs. It calls a server that runs,
-    /// and needs the role admin in *. The exit code is 2 if a pack cannot be read, or if the named workflow still has a run.
+    /// and needs the role admin in *. The exit code is 2 if something is left: in a pack that cannot be read, in an old version of an
+    /// object, or because the named workflow still has a run.
     Purge(Purge),
+    /// Make this database the owner of its buckets, after a restore or a move.
+    ///
+    /// Only the owner writes and deletes in a bucket. Never run this for a copy whose original is still needed. It also accepts a
+    /// bucket that has lost its content. It calls a server that runs, and needs the role admin in *.
+    Adopt(Adopt),
     /// List the runs in the buckets, or print the history of one. It needs no server and no database.
     ///
     /// It also finds archived runs, and deleted ones that are not purged. The exit code is 2 if some packs cannot be read.
@@ -168,7 +174,7 @@ pub(crate) struct Asking {
 
 #[derive(Debug, Args)]
 pub(crate) struct Check {
-    /// Copy each pack into the buckets that have no sound copy of it. This also fills a bucket that you have added.
+    /// Copy each pack into the buckets that have no sound copy of it.
     #[arg(long)]
     pub repair: bool,
 
@@ -200,7 +206,25 @@ pub(crate) struct Purge {
     #[arg(long, conflicts_with = "workflow_id")]
     pub archives: bool,
 
+    /// Also erase from the packs that the database does not know, such as those from after its backup.
+    #[arg(long, conflicts_with = "workflow_id")]
+    pub unnamed: bool,
+
     /// Count what would be erased, and change nothing.
+    #[arg(long)]
+    pub dry_run: bool,
+
+    /// Do not ask. Without a terminal, the command needs this.
+    #[arg(short, long)]
+    pub yes: bool,
+
+    #[command(flatten)]
+    pub asking: Asking,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Adopt {
+    /// Say what is in doubt, and change nothing.
     #[arg(long)]
     pub dry_run: bool,
 

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::open::{self, ProcessLock, beside, io_error, known_version, open_error};
-use super::{SqliteStore, check, redo};
+use super::{SqliteStore, check, packs, redo};
 use crate::error::StoreError;
 use crate::model::Check;
 
@@ -58,6 +58,7 @@ impl SqliteStore {
             redo.apply_to(&copy)?;
             redo::end_use(&copy).map_err(failed)?;
         }
+        packs::note_copy(&copy).map_err(failed)?;
         let verdict =
             copy.query_row("PRAGMA integrity_check(1)", (), |row| row.get::<_, String>(0));
         match verdict.map_err(failed)? {

@@ -359,7 +359,7 @@ impl Store for SqliteStore {
     }
 
     fn packs(&self) -> Option<Arc<dyn Packs>> {
-        Some(Arc::new(packs::SqlitePacks::new(&self.access)))
+        Some(Arc::new(packs::SqlitePacks::new(&self.access, self.file.clone())))
     }
 
     fn raise_format(&self) -> StoreFuture<()> {

@@ -1,4 +1,4 @@
-//! `steadfast cold`: checks, recalls and purges through a server, and finds runs without one.
+//! `steadfast cold`: checks, recalls, purges and adopts through a server, and finds runs without one.
 
 mod find;
 mod steps;
@@ -6,16 +6,18 @@ mod steps;
 use std::process::ExitCode;
 
 use proto::steadfast::api::v1::{
-    CheckColdStoreRequest, PurgeColdRunsRequest, RecallColdRunsRequest,
+    AdoptColdStoreRequest, CheckColdStoreRequest, PurgeColdRunsRequest, RecallColdRunsRequest,
 };
 
 use self::steps::{Steps, Sum};
-use super::json::object;
+use super::connect::Server;
+use super::json::{document, object};
 use super::many::ask;
 use super::page::{Look, printable};
-use super::session::remark;
+use super::session::{print, remark};
 use super::words::counted;
-use crate::config::cold::{Check, ColdCommand, Purge, Recall};
+use crate::config::TextOrJson;
+use crate::config::cold::{Adopt, Check, ColdCommand, Purge, Recall};
 
 const RUNBOOK: &str = "`steadfast runbook cold-store` says what to do.";
 const BY_NAME: &str =
@@ -26,6 +28,7 @@ pub(super) async fn cold(command: &ColdCommand, look: Look) -> Result<ExitCode, 
         ColdCommand::Check(asked) => check(asked).await,
         ColdCommand::Recall(asked) => recall(asked).await,
         ColdCommand::Purge(asked) => purge(asked).await,
+        ColdCommand::Adopt(asked) => adopt(asked).await,
         ColdCommand::Find(asked) => find::find(asked, look).await.map_err(|why| printable(&why)),
     }
 }
@@ -81,6 +84,7 @@ async fn purge(asked: &Purge) -> Result<ExitCode, String> {
         namespace,
         workflow_id: asked.workflow_id.clone().unwrap_or_default(),
         archives: asked.archives,
+        unnamed: asked.unnamed,
         ..PurgeColdRunsRequest::default()
     };
     let pass = async |doing: &str, dry_run: bool| {
@@ -88,34 +92,49 @@ async fn purge(asked: &Purge) -> Result<ExitCode, String> {
             |next_page_token| PurgeColdRunsRequest { dry_run, next_page_token, ..what.clone() };
         steps.take(doing, request, |answer| answer.step).await
     };
-    let report = |sum: &Sum, text: String| {
+    let report = |sum: &Sum| {
         let is_kept = asked.workflow_id.is_some() && sum.count_of("kept") > 0;
-        let more = object! { "dryRun": asked.dry_run };
-        steps.report(sum, &more, &printable(&text), is_kept || sum.faults() > 0)
+        let is_left = is_kept || sum.faults() > 0;
+        let more = object! { "dryRun": asked.dry_run, "versions": sum.versions };
+        steps.report(sum, &more, &printable(&outcome(sum, &what, asked.dry_run, is_left)), is_left)
     };
+    if asked.dry_run || !asked.yes {
+        let sum = pass("Counting packs", true).await?;
+        if asked.dry_run || sum.packs + sum.versions == 0 {
+            return report(&sum);
+        }
+        remark(&format!("A purge would erase {}.\n", printable(&erased(&sum, &what))));
+        ask("erase them for ever, also for older backups")?;
+    }
+    report(&pass("Purging packs", false).await?)
+}
+
+/// The last line of a purge. It only speaks of an erasure if nothing is left.
+fn outcome(sum: &Sum, what: &PurgeColdRunsRequest, is_dry_run: bool, is_left: bool) -> String {
+    const LEFT: &str = "The purge is not complete: the lines above say what is left.";
     // A new namespace may have the name of a deleted one.
     let is_name = !what.namespace.is_empty() && uuid::Uuid::try_parse(&what.namespace).is_err();
     let hint = if is_name { BY_NAME } else { "" };
-    let nothing = || format!("The buckets have nothing to erase {}.{hint}", scope(&what));
-    if asked.dry_run || !asked.yes {
-        let sum = pass("Counting packs", true).await?;
-        let found = format!("A purge would erase {}.", erased(&sum, &what));
-        match (sum.packs, asked.dry_run) {
-            (0, _) => return report(&sum, nothing()),
-            (_, true) => return report(&sum, format!("{found} Nothing has changed.")),
-            (_, false) => remark(&format!("{}\n", printable(&found))),
+    match (sum.packs + sum.versions, is_left) {
+        (0, true) => LEFT.to_owned(),
+        (0, false) => format!("The buckets have nothing to erase {}.{hint}", scope(what)),
+        _ if is_dry_run => {
+            format!("A purge would erase {}. Nothing has changed.", erased(sum, what))
         }
-        ask("erase them for ever, also for older backups")?;
+        (_, true) => format!("{LEFT} It has changed {}.", counted(sum.packs, "pack")),
+        (_, false) => format!("Erased {}. That has freed {}.", erased(sum, what), sum.size()),
     }
-    let sum = pass("Purging packs", false).await?;
-    let done = format!("Erased {}. That has freed {}.", erased(&sum, &what), sum.size());
-    report(&sum, if sum.packs == 0 { nothing() } else { done })
 }
 
 /// Such as "3 runs in all namespaces, from 1 pack".
 fn erased(sum: &Sum, what: &PurgeColdRunsRequest) -> String {
     let (runs, packs) = (counted(sum.runs, "run"), counted(sum.packs, "pack"));
-    format!("{runs} {}, from {packs}", scope(what))
+    let versions = match sum.versions {
+        0 => String::new(),
+        count => format!(", and {} of deleted packs", counted(count, "old version")),
+    };
+    let unnamed = if what.unnamed { " (also those that the database does not know)" } else { "" };
+    format!("{runs} {}, from {packs}{unnamed}{versions}", scope(what))
 }
 
 fn scope(what: &PurgeColdRunsRequest) -> String {
@@ -126,4 +145,29 @@ fn scope(what: &PurgeColdRunsRequest) -> String {
         ("", namespace) => format!("in the namespace {namespace}{archives}"),
         (id, namespace) => format!("of the workflow {id} in the namespace {namespace}"),
     }
+}
+
+async fn adopt(Adopt { dry_run, yes, asking }: &Adopt) -> Result<ExitCode, String> {
+    let server = Server::connect(&asking.remote).await?;
+    let doubts = server.call_patiently(AdoptColdStoreRequest { dry_run: true }).await?.doubts;
+    let mut lines = String::from_iter(doubts.iter().map(|doubt| printable(doubt) + ".\n"));
+    let text = if doubts.is_empty() {
+        "Nothing is in doubt: this database owns its buckets."
+    } else if *dry_run {
+        "Nothing has changed."
+    } else {
+        if !yes {
+            remark(&std::mem::take(&mut lines));
+            ask(
+                "let this database use the buckets as they are, and delete there what any other one may need",
+            )?;
+        }
+        server.call_patiently(AdoptColdStoreRequest { dry_run: false }).await?;
+        "This database owns its buckets now. `steadfast cold check` says whether they have all that it needs."
+    };
+    print(&match asking.output {
+        TextOrJson::Json => document(&object! { "dryRun": dry_run, "doubts": doubts }),
+        TextOrJson::Text => format!("{lines}{text}\n"),
+    })?;
+    Ok(ExitCode::SUCCESS)
 }

@@ -26,6 +26,7 @@ pub(super) struct Steps<'a> {
 pub(super) struct Sum {
     pub packs: i64,
     pub runs: i64,
+    pub versions: i64,
     bytes: i64,
     findings: Vec<ColdFinding>,
 }
@@ -78,6 +79,7 @@ impl<'a> Steps<'a> {
             let step = step_of(answer).unwrap_or_default();
             sum.packs += step.packs;
             sum.runs += step.runs;
+            sum.versions += step.versions;
             sum.bytes += step.bytes;
             sum.findings.extend(step.findings);
             if step.next_page_token.is_empty() {

@@ -176,7 +176,8 @@ fn backups(in_buckets: InBuckets, settings: Settings) -> Finding {
     Finding::note(
         text,
         format!(
-            "Protect the buckets, too. A backup that is older than --cold-keep ({keep}) may lack the histories of closed runs."
+            "Protect the buckets, too. A backup that is older than --cold-keep ({keep}) may lack the histories of closed runs. \
+             Only a running server knows whether this database owns them: ask it with `steadfast cold adopt --dry-run`."
         ),
     )
 }

@@ -1,5 +1,6 @@
 //! The catalogue of packs, and the journals of cold runs (docs/internals/postgresql.md#cold-runs).
 
+mod identity;
 mod read;
 mod write;
 
@@ -25,8 +26,8 @@ use crate::error::StoreError;
 use crate::model::ExecutionKey;
 use crate::packs::change::PackWriter;
 use crate::packs::{
-    ClosedQuery, ClosedRun, Cut, FEW_POINTERS, Pack, PackQuery, PackTotal, Packs, Pointer, Recall,
-    TURN,
+    ClosedQuery, ClosedRun, Cut, FEW_POINTERS, Identity, Pack, PackQuery, PackTotal, Packs,
+    Pointer, Recall, TURN,
 };
 
 /// How long a node waits for the creation of the tables.
@@ -100,6 +101,10 @@ impl Packs for PostgresPacks {
                 .map_err(StoreError::unavailable)?
                 .map_err(StoreError::unavailable)
         })
+    }
+
+    fn identity(&self) -> StoreFuture<Identity> {
+        Box::pin(identity::read(Arc::clone(&self.lists), self.address.clone()))
     }
 
     fn get(&self, id: Uuid) -> StoreFuture<Option<Pack>> {

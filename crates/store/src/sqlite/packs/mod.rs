@@ -1,14 +1,16 @@
 //! The catalogue of packs, and the journals of cold runs.
 
+mod identity;
 mod read;
 mod write;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use rusqlite::Connection;
 use uuid::Uuid;
 
+pub(super) use self::identity::note_copy;
 pub(super) use self::read::{lacks_beginning, list, totals};
 pub(super) use self::write::carry_out;
 use super::SqliteStore;
@@ -21,21 +23,22 @@ use crate::item::Item;
 use crate::model::ExecutionKey;
 use crate::packs::change::PackWriter;
 use crate::packs::{
-    ClosedQuery, ClosedRun, Cut, FEW_POINTERS, Pack, PackQuery, PackTotal, Packs, Pointer, Recall,
-    TURN,
+    ClosedQuery, ClosedRun, Cut, FEW_POINTERS, Identity, Pack, PackQuery, PackTotal, Packs,
+    Pointer, Recall, TURN,
 };
 
 pub(super) struct SqlitePacks {
     access: Access,
+    file: PathBuf,
     writer: PackWriter,
 }
 
 impl SqlitePacks {
-    pub(super) fn new(access: &Access) -> Self {
+    pub(super) fn new(access: &Access, file: PathBuf) -> Self {
         let written = access.clone();
         let writer =
             PackWriter::new(move |change| written.queue(|reply| Item::Packs { change, reply }));
-        Self { access: access.clone(), writer }
+        Self { access: access.clone(), file, writer }
     }
 
     fn scan<T: Send + 'static>(
@@ -66,6 +69,12 @@ impl SqlitePacks {
 impl Packs for SqlitePacks {
     fn prepare(&self) -> StoreFuture<()> {
         self.writer.prepare()
+    }
+
+    fn identity(&self) -> StoreFuture<Identity> {
+        let file = self.file.clone();
+        let read = self.scan(false, move |_| Ok(identity::of(&file)));
+        Box::pin(async move { read.await?.map_err(StoreError::unavailable) })
     }
 
     fn get(&self, id: Uuid) -> StoreFuture<Option<Pack>> {
