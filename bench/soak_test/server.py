@@ -26,6 +26,7 @@ class Server:
         self.address, self.http_address = f"127.0.0.1:{port}", f"127.0.0.1:{http_port}"
         flags = [f"--port={port}", f"--http-port={http_port}", f"--ui-port={free_port()}", *self._store.flags]
         flags += [f"--search-attribute={ATTRIBUTE}=Keyword", '--dynamic-config-value=system.namespaceMinRetentionLocal="1s"']
+        flags += ["--dynamic-config-value=retention.gracePeriod=0"]
         if self._bucket:
             self._bucket.mkdir()
             flags += [f"--cold-store=file://{self._bucket}", f"--cold-after={retention // 6}s", f"--cold-keep={retention}s"]

@@ -165,10 +165,10 @@ class Trial:
         self.left.discard(name)
         return self.blocks[name][0]
 
-    async def run(self, name, fails=False, then="", **variables):
-        """Runs a block, and returns what it printed. The variables stay set. `then` runs in the same shell afterwards."""
+    async def run(self, name, fails=False, then="", flags="", **variables):
+        """Runs a block, and returns what it printed. The variables stay set. Its last command gets `flags`, and `then` runs in the same shell afterwards."""
         self.env.update({key: str(value) for key, value in variables.items()})
-        script = blocks("README")["api"][0] + self.code(name) + then
+        script = blocks("README")["api"][0] + f"{self.code(name).rstrip()}{flags}\n" + then
         shell = await asyncio.create_subprocess_exec(
             *("bash", "-euo", "pipefail", "-c", script),
             env={**self.env, "TEMPORAL_API_KEY": self.key(*self.blocks[name][1:])},

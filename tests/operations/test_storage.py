@@ -90,7 +90,7 @@ def test_a_user_of_one_namespace_sees_only_that(secured, ours, theirs):
         Scene(caller).start()
     reader = secured.admin.create_key(f"{ours.namespace}:read")
     own = eventually(lambda: (it := reader.own("GET", f"namespaces/{ours.namespace}/storage"))["namespaces"][0].get("kinds") and it or None)
-    assert own.keys() == {"namespaces", "measureTime"} and [it["namespace"] for it in own["namespaces"]] == [ours.namespace]
+    assert own.keys() == {"namespaces", "measureTime", "gracePeriod"} and [it["namespace"] for it in own["namespaces"]] == [ours.namespace]
     for path in ("storage", f"namespaces/{theirs.namespace}/storage"):
         assert reader.http("GET", f"/api/v1/{path}").status == 403
     assert reader.rpc("DescribeStorage", namespace=theirs.namespace).status == 403

@@ -20,6 +20,11 @@ pub trait Clock: Send + Sync {
         SteadyTime::of(self.now())
     }
 
+    /// The last reading before the [last jump](SteadyTime::last_jump), if this process has seen that jump.
+    fn before_jump(&self) -> Option<SteadyTime> {
+        None
+    }
+
     /// A shard gives a commit to the store next. The clock may write something first.
     fn commits(&self, _store: &dyn Store) {}
 
@@ -56,6 +61,15 @@ struct Last {
     time: SteadyTime,
     /// When that was, in monotonic time.
     at: Duration,
+    before_jump: Option<SteadyTime>,
+}
+
+impl Last {
+    fn note_jump(&mut self, before: SteadyTime) {
+        if self.time.last_jump() != before.last_jump() {
+            self.before_jump = Some(before);
+        }
+    }
 }
 
 impl Default for SystemClock {
@@ -68,7 +82,7 @@ impl SystemClock {
     pub const KEY: &str = "clock";
 
     fn starting_at(time: SteadyTime) -> Self {
-        let last = Mutex::new(Last { time, at: Duration::ZERO });
+        let last = Mutex::new(Last { time, at: Duration::ZERO, before_jump: None });
         Self { started: Instant::now(), last, stored: AtomicI64::new(i64::MIN) }
     }
 
@@ -80,10 +94,10 @@ impl SystemClock {
         let stored = store.meta_get(Self::KEY).await?;
         // One that cannot be read is as good as none.
         let last = stored.and_then(|bytes| SteadyTime::decode(bytes).ok());
-        let Some(mut time) = last else {
+        let Some(before) = last else {
             return Ok(Self::default());
         };
-        let wall = wall_time();
+        let (mut time, wall) = (before, wall_time());
         time.resume(wall);
         let ahead = time.ahead();
         if time.wall() != wall {
@@ -97,7 +111,9 @@ impl SystemClock {
                 "the clock was set back since the last start; time slows down until it has caught up"
             );
         }
-        Ok(Self::starting_at(time))
+        let clock = Self::starting_at(time);
+        lock(&clock.last).note_jump(before);
+        Ok(clock)
     }
 
     /// Stores the time, for the next start.
@@ -134,9 +150,15 @@ impl Clock for SystemClock {
             let at = self.started.elapsed();
             let passed = at.saturating_sub(last.at);
             last.at = at;
+            let before = last.time;
             last.time.read(wall, passed);
+            last.note_jump(before);
         }
         last.time
+    }
+
+    fn before_jump(&self) -> Option<SteadyTime> {
+        lock(&self.last).before_jump
     }
 }
 

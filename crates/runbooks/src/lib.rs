@@ -25,6 +25,7 @@ pub enum Runbook {
     StuckFunctions,
     LostSite,
     ColdStore,
+    ShorterRetention,
 }
 
 /// The name of a runbook, and its Markdown.
@@ -35,7 +36,7 @@ macro_rules! page {
 }
 
 impl Runbook {
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::StuckWorkflow,
         Self::FailingActivity,
         Self::GrowingBacklog,
@@ -45,6 +46,7 @@ impl Runbook {
         Self::ReplayTests,
         Self::ScalingWorkers,
         Self::FullDisk,
+        Self::ShorterRetention,
         Self::ColdStore,
         Self::Upgrade,
         Self::SlowOrFailingServer,
@@ -131,7 +133,11 @@ impl Runbook {
 
     /// The runbook for a problem of the report on the storage.
     pub fn for_storage(problem: &ClusterProblem) -> Self {
-        if problem.reason.starts_with("Disk") { Self::FullDisk } else { Self::ColdStore }
+        match &problem.reason {
+            reason if reason.starts_with("Disk") => Self::FullDisk,
+            reason if reason.starts_with("Retention") => Self::ShorterRetention,
+            _ => Self::ColdStore,
+        }
     }
 
     /// The runbook for a workflow or a schedule. A harmless reason can come with a bad condition: a workflow that waits
@@ -197,6 +203,7 @@ impl Runbook {
             Self::FailingNode => page!("failing-node"),
             Self::LostSite => page!("lost-site"),
             Self::ColdStore => page!("cold-store"),
+            Self::ShorterRetention => page!("shorter-retention"),
         }
     }
 }

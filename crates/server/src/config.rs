@@ -27,6 +27,7 @@ mod output;
 mod postgres;
 pub(crate) mod quota_command;
 mod remote;
+pub(crate) mod retention_command;
 mod secret;
 mod shared;
 mod short_help;

@@ -43,7 +43,7 @@ test('the page says what takes the room, and what is in the bucket', async () =>
   await checkPage(shop.path('storage'), 'storage');
 });
 
-test('a shorter retention asks first, with the number of runs that it removes', async () => {
+test('a shorter retention asks first, with the number of runs that it removes, and can be undone', async () => {
   for (const id of ['a', 'b']) await finish(brief, id);
   const config = async () => (await brief.service.describeNamespace({ namespace: brief.namespace })).config;
   const { page, close } = await open(brief.path('settings'));
@@ -58,10 +58,15 @@ test('a shorter retention asks first, with the number of runs that it removes', 
   const report = `http://${process.env.STEADFAST_HTTP_ADDRESS}/api/v1${brief.path('storage')}?retention=1s`;
   await until(async () => (await (await fetch(report)).json()).expiredRuns === '2');
   await save('1 s');
-  assert.match(await text(page, '[role=alert]'), /This removes 2 closed runs at once.*cannot be undone/);
+  assert.match(await text(page, '[role=alert]'), /This removes 2 closed runs in 24 h.*you can undo/);
   assert.equal(Number((await config()).workflowExecutionRetentionTtl.seconds), 86_400);
-  await page.getByRole('button', { name: 'Save, and remove 2 closed runs' }).click();
-  await until(async () => (await brief.statuses('')).length === 0, 'the expiry');
+  await page.getByRole('button', { name: 'Save, and remove 2 closed runs in 24 h' }).click();
+  assert.match(await text(page, '#grace-period'), /In 23 h.*older than 1 s.*shortened from 3 days/s);
+  await checkPage(brief.path('settings'), 'settings-in-grace-period');
+  await page.getByRole('button', { name: 'Undo, and keep them' }).click();
+  await page.locator('#grace-period').waitFor({ state: 'detached' });
+  assert.equal(Number((await config()).workflowExecutionRetentionTtl.seconds), 3 * 86_400);
+  assert.equal((await brief.statuses('')).length, 2);
 
   await page.getByLabel('After that time').selectOption('Keep them in the archive');
   await page.getByRole('button', { name: 'Save' }).click();

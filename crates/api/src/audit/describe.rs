@@ -182,6 +182,7 @@ describers! { |r, to, frontend|
     api::RegisterNamespaceRequest => archival(span(to.within(&r.namespace), "retention", &r.workflow_execution_retention_period)
         .text("owner", &r.owner_email), [r.history_archival_state(), r.visibility_archival_state()]);
     api::UpdateNamespaceRequest => namespace(&mut to.detail, r);
+    own::EndGracePeriodRequest => to.detail.flag("audit log", r.audit_log).flag("applied", r.apply).flag("undone", !r.apply);
     api::DeprecateNamespaceRequest => {};
     operator::DeleteNamespaceRequest => {};
     operator::AddSearchAttributesRequest => to.detail.texts("attribute", r.search_attributes.iter().map(attribute));

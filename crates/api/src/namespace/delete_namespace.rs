@@ -23,6 +23,7 @@ pub(crate) async fn handle(
     if name == SYSTEM_NAMESPACE {
         return Err(WireError::failed_precondition("unable to delete system namespace"));
     }
+    super::check_unprotected(&frontend, name, "deletion")?;
     if let Some(endpoint) = frontend.node.nexus.endpoints.targeting(entry.namespace.id) {
         return Err(WireError::failed_precondition(format!(
             "cannot delete a namespace that is a target of a Nexus endpoint {}",

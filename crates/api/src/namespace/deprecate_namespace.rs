@@ -12,6 +12,7 @@ pub(crate) async fn handle(
     let frontend = call.frontend;
     let entry = super::required(call.namespace, "")?;
     let name = &entry.record.name;
+    super::check_unprotected(&frontend, name, "deprecation")?;
     let deprecate = |record: &mut Record| {
         record.set_state(NamespaceState::Deprecated);
         Ok(())

@@ -6,6 +6,7 @@ pub(crate) mod archival;
 pub(crate) mod delete_namespace;
 pub(crate) mod deprecate_namespace;
 pub(crate) mod describe_namespace;
+pub(crate) mod end_grace_period;
 pub(crate) mod get_statistics;
 pub(crate) mod list_namespaces;
 pub(crate) mod register_namespace;
@@ -18,7 +19,7 @@ use std::sync::Arc;
 use base::error::WireError;
 use node::registry::namespaces::Entry;
 
-use super::Call;
+use super::{Call, Frontend};
 
 /// A call about a namespace, whose handler has its own error texts for a missing one.
 type Named<R> = Call<R, Option<Arc<Entry>>>;
@@ -29,6 +30,16 @@ fn required(namespace: Option<Arc<Entry>>, id: &str) -> Result<Arc<Entry>, WireE
         "" => not_set(),
         id => WireError::namespace_not_found(id),
     })
+}
+
+/// Refuses an `action` that cannot be undone.
+fn check_unprotected(frontend: &Frontend, name: &str, action: &str) -> Result<(), WireError> {
+    if frontend.limits.protected_namespaces.iter().any(|protected| protected == name) {
+        return Err(WireError::failed_precondition(format!(
+            "namespace {name} is protected from {action} by the setting worker.protectedNamespaces"
+        )));
+    }
+    Ok(())
 }
 
 fn not_set() -> WireError {

@@ -1,8 +1,10 @@
 use std::time::Duration;
 
-use node::registry::namespaces::{Entry, Record};
+use node::peers::SAFEGUARDS_LEVEL;
+use node::registry::namespaces::{Archived, Record, Retained, follow_archival};
 use proto::temporal::api::enums::v1::{NamespaceState, ReplicationState};
 use proto::temporal::api::namespace::v1::NamespaceConfig;
+use uuid::Uuid;
 
 use super::Named;
 use super::archival::Wanted;
@@ -11,8 +13,8 @@ use crate::{Frontend, WireError, api};
 
 /// How many worker binaries a namespace may ban.
 const BAD_BINARIES_MAX: usize = 10;
-/// How long a change waits for the number of runs that it removes. Clients give up after ten seconds.
-const COUNT_WITHIN: Duration = Duration::from_secs(4);
+/// How long a change waits to learn that its namespace is empty. Clients give up after ten seconds.
+const LOOK_WITHIN: Duration = Duration::from_secs(4);
 
 pub(crate) async fn handle(
     call: Named<api::UpdateNamespaceRequest>,
@@ -27,16 +29,27 @@ pub(crate) async fn handle(
              promote local namespace: {name}"
         )));
     }
+    let mut skips_grace = false;
     if let Some(config) = &request.config {
-        // A request that will be refused must not change the store's format, or warn of deletions.
+        // A request that will be refused must not change the store's format.
         frontend.namespaces.catch_up().await?;
         let before = frontend.namespaces.by_name(name).unwrap_or_else(|| entry.clone());
         let mut record = before.record.clone();
         apply(&mut record, &request, &frontend)?;
         archival(config).prepare(&frontend, name).await?;
-        warn_of_deletions(&frontend, &before, &record).await;
+        skips_grace = Retained::Runs.waiting(&record).is_some()
+            && !needs_grace(&frontend, before.namespace.id).await;
+        if before.namespace.is_archived && !record.is_archived() && !skips_grace {
+            frontend.node.check_level(SAFEGUARDS_LEVEL, "grace period for the end of archival")?;
+        }
     }
-    let change = frontend.namespaces.change(name, |record| apply(record, &request, &frontend));
+    let change = frontend.namespaces.change(name, |record| {
+        apply(record, &request, &frontend)?;
+        if skips_grace {
+            Retained::Runs.apply(record);
+        }
+        Ok(())
+    });
     let entry = change.await?;
     Ok(api::UpdateNamespaceResponse {
         namespace_info: Some(info(&entry.record, &frontend.limits)),
@@ -53,29 +66,10 @@ fn archival(config: &NamespaceConfig) -> Wanted<'_> {
     ])
 }
 
-/// Says how many closed runs a change removes, before the first one goes. The change does not depend on the count: it may be the
-/// cure for a store that is overloaded.
-async fn warn_of_deletions(frontend: &Frontend, before: &Entry, after: &Record) {
-    let ends_archival = before.namespace.is_archived && !after.is_archived();
-    if after.retention_s >= before.record.retention_s && !ends_archival {
-        return;
-    }
-    let (namespace, retention) = (&after.name, Duration::from_secs(after.retention_s));
-    let count = frontend.node.shards.count_expired(before.namespace.id, retention);
-    let runs = match tokio::time::timeout(COUNT_WITHIN, count).await {
-        Ok(Ok(0)) => return,
-        Ok(Ok(1)) => "1 closed run that is".to_owned(),
-        Ok(Ok(count)) => format!("{count} closed runs that are"),
-        Ok(Err(_)) | Err(_) => {
-            "all closed runs, which could not be counted in time, that are".to_owned()
-        }
-    };
-    let what = if after.is_archived() { "archives and deletes" } else { "deletes" };
-    tracing::warn!(
-        namespace,
-        ?retention,
-        "the namespace keeps less from now on: the server {what} {runs} older than its retention"
-    );
+/// An empty namespace has nothing to lose. A store that does not say so must not fail the change, which may be its cure.
+async fn needs_grace(frontend: &Frontend, namespace: Uuid) -> bool {
+    let has_any = tokio::time::timeout(LOOK_WITHIN, frontend.node.shards.has_retained(namespace));
+    !frontend.limits.retention_grace.is_zero() && !matches!(has_any.await, Ok(Ok(false)))
 }
 
 fn apply(
@@ -92,15 +86,18 @@ fn apply(
             record.owner_email.clone_from(&update.owner_email);
         }
         record.add_user_data(&update.data);
-        change_state(record, update.state)?;
+        change_state(record, update.state, frontend)?;
     }
     if let Some(config) = &request.config {
         if let Some(retention) = &config.workflow_execution_retention_ttl
             && *retention != proto::Duration::default()
         {
-            record.retention_s = retention_s(Some(retention), frontend)?;
+            let retention = Duration::from_secs(retention_s(Some(retention), frontend)?);
+            Retained::Runs.ask(record, retention, now);
         }
+        let was_archived = Archived::BOTH.map(|of| record.archival(of).is_enabled);
         archival(config).apply(record, frontend)?;
+        follow_archival(record, was_archived, now);
         for (checksum, given) in config.bad_binaries.iter().flat_map(|bad| &bad.binaries) {
             let mut bad = given.clone();
             bad.create_time = Some(now.to_proto());
@@ -128,11 +125,12 @@ fn apply(
     Ok(())
 }
 
-fn change_state(record: &mut Record, wanted: i32) -> Result<(), WireError> {
+fn change_state(record: &mut Record, wanted: i32, frontend: &Frontend) -> Result<(), WireError> {
     match (record.state(), NamespaceState::try_from(wanted)) {
         (_, Ok(NamespaceState::Unspecified)) => Ok(()),
         (now, Ok(wanted)) if now == wanted => Ok(()),
         (NamespaceState::Registered, Ok(wanted @ NamespaceState::Deprecated)) => {
+            super::check_unprotected(frontend, &record.name, "deprecation")?;
             record.set_state(wanted);
             Ok(())
         }

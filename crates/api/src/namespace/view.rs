@@ -4,7 +4,7 @@ use base::error::WireError;
 use engine::values::limits::Limits;
 use engine::values::time::wire;
 use net::wire::report_receive_max;
-use node::registry::namespaces::{Archived, Record};
+use node::registry::namespaces::{Archived, Record, Retained};
 use node::time_skipping;
 use proto::temporal::api::enums::v1::{ArchivalState, ReplicationState};
 use proto::temporal::api::namespace::v1::{
@@ -69,9 +69,7 @@ pub(crate) fn config(record: &Record) -> NamespaceConfig {
     let state =
         |is_enabled| if is_enabled { ArchivalState::Enabled } else { ArchivalState::Disabled };
     NamespaceConfig {
-        workflow_execution_retention_ttl: Some(wire(std::time::Duration::from_secs(
-            record.retention_s,
-        ))),
+        workflow_execution_retention_ttl: Some(wire(Retained::Runs.wanted(record))),
         bad_binaries: Some(BadBinaries { binaries: record.bad_binaries.clone() }),
         history_archival_state: state(history.is_enabled).into(),
         history_archival_uri: history.uri,

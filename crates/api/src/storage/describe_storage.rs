@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use engine::values::time::{Timestamp, duration, is_negative};
+use engine::values::time::{Timestamp, duration, is_negative, wire};
 use node::registry::namespaces::Entry;
 use proto::steadfast::api::v1::{
     DatabaseSize, DescribeStorageRequest, DescribeStorageResponse, NamespaceUsage,
@@ -11,7 +11,7 @@ use proto::steadfast::api::v1::{
 
 use super::growth::Sizes;
 use super::usage::{self, Measured};
-use super::{cold_store, problems, signed};
+use super::{cold_store, grace, problems, signed};
 use crate::{Call, Frontend, WireError};
 
 pub(crate) async fn handle(
@@ -54,6 +54,8 @@ pub(crate) async fn handle(
         },
         has_cold_store: frontend.cold.is_some(),
         expired_runs: signed(expired_runs),
+        problems: Vec::from_iter(grace::problem_of(&frontend, &entry)),
+        grace_period: Some(wire(frontend.limits.retention_grace)),
         ..DescribeStorageResponse::default()
     })
 }
@@ -72,7 +74,12 @@ async fn of_server(frontend: &Frontend) -> DescribeStorageResponse {
     DescribeStorageResponse {
         error,
         has_cold_store: cold_store.is_some(),
-        problems: cold_store.iter().flat_map(problems::of_cold_store).chain(fills_up).collect(),
+        problems: cold_store
+            .iter()
+            .flat_map(problems::of_cold_store)
+            .chain(fills_up)
+            .chain(grace::problems(frontend))
+            .collect(),
         database,
         growth,
         cold_store,

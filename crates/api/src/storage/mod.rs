@@ -1,12 +1,13 @@
 //! The report on the storage: what takes the room, how the database grows, and how the cold store is (docs/operate/storage.md).
 //!
 //! [`usage`] and [`growth`] ask the store, and [`cold_store`] asks the nodes. [`trend`] has the rule of the forecast, and [`problems`]
-//! says what needs attention. The RPC, the metrics and the alerts show the same facts.
+//! says what needs attention. The RPC, the metrics and the alerts show the same facts. [`grace`] follows shorter retentions.
 //!
 //! May use the node, `cold`, and what the RPCs share.
 
 mod cold_store;
 pub(crate) mod describe_storage;
+mod grace;
 mod growth;
 mod metrics;
 pub mod problems;
@@ -21,6 +22,7 @@ use node::Node;
 use node::peers::{LEADER_SHARD, Peers};
 
 pub use self::cold_store::{AskStorage, NodeStorage};
+pub use self::grace::follow_grace_periods;
 pub use self::growth::follow_growth;
 
 /// What the operator says about the disk.

@@ -10,6 +10,7 @@ use proto::steadfast::api::v1::{
 };
 use store::Disk;
 
+use super::grace;
 use super::growth::Sizes;
 use crate::Frontend;
 
@@ -19,8 +20,15 @@ const BUCKET_INCOMPLETE: &str = "BucketIncomplete";
 const PACK_UNREADABLE: &str = "PackUnreadable";
 const MOVER_BEHIND: &str = "MoverBehind";
 const PACKS_NOT_DELETED: &str = "PacksNotDeleted";
-pub const REASONS: [&str; 5] =
-    [DISK_FILLS_UP, BUCKET_FAILS, PACK_UNREADABLE, MOVER_BEHIND, PACKS_NOT_DELETED];
+pub const REASONS: [&str; 7] = [
+    DISK_FILLS_UP,
+    BUCKET_FAILS,
+    BUCKET_INCOMPLETE,
+    PACK_UNREADABLE,
+    MOVER_BEHIND,
+    PACKS_NOT_DELETED,
+    grace::RETENTION_SHORTENED,
+];
 
 /// A growth is only a problem if the disk is full within so many times the span that shows it. A burst must wake nobody.
 const REACH: u32 = 200;
@@ -32,7 +40,8 @@ impl Frontend {
         let shown = Sizes::followed(self).map(|sizes| sizes.shown(disk, settings.disk_size, now));
         let fills_up =
             shown.and_then(|(size, growth)| of_growth(&size, &growth, settings.warn_within));
-        self.own_storage().cold_store.iter().flat_map(of_cold_store).chain(fills_up).collect()
+        let others = fills_up.into_iter().chain(grace::problems(self));
+        self.own_storage().cold_store.iter().flat_map(of_cold_store).chain(others).collect()
     }
 }
 

@@ -235,6 +235,7 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         // Namespaces and search attributes
         rpc(register_namespace::handle,                       Name,       nothing,             Admin).runs_to_end(),
         rpc(update_namespace::handle,                         Namespace,  nothing,             Admin).runs_to_end(),
+        rpc(end_grace_period::handle,                         Namespace,  nothing,             Admin).runs_to_end(),
         rpc(deprecate_namespace::handle,                      Namespace,  nothing,             Admin).runs_to_end(),
         rpc(delete_namespace::handle,                         Namespace,  deleted_namespace_id,Admin).runs_to_end(),
         rpc(describe_namespace::handle,                       Namespace,  namespace_id,        ReadOrWork).no_quota(),

@@ -122,6 +122,10 @@ pub struct Limits {
     pub stream_kept_after_job: Duration,
     /// `system.namespaceMinRetentionLocal`: the shortest retention that a namespace may get.
     pub retention_min: Duration,
+    /// `retention.gracePeriod`: how long a shorter retention waits before it reaches what is stored.
+    pub retention_grace: Duration,
+    /// `worker.protectedNamespaces`: the names of the namespaces that nobody may delete.
+    pub protected_namespaces: Vec<String>,
     /// `history.hostLevelCacheMaxSizeBytes`: the estimated bytes of the executions in memory, in place of the node's own limit.
     pub cache_bytes_max: Option<usize>,
 }
@@ -190,6 +194,8 @@ impl Default for Limits {
             stream_kept_after_job: Duration::from_secs(60),
             cache_bytes_max: None,
             retention_min: Duration::from_secs(3600),
+            retention_grace: Duration::from_secs(24 * 3600),
+            protected_namespaces: Vec::new(),
             time_skips_per_session_max: 200,
             search_attribute_value_max: 2 << 10,
             search_attributes_total_max: 40 << 10,

@@ -13,14 +13,14 @@ use base::clock::Clock;
 use engine::Namespace;
 use engine::events::functions::BUS_ID;
 use engine::execution::{COLD_KINDS, Input, Kind};
+use engine::values::steady_time::SteadyTime;
 use engine::values::time::Timestamp;
 use futures_util::future::join_all;
-use store::expiry::{Expired, ExpiredQuery, Rest, before};
+use store::expiry::{Expired, ExpiredPage, ExpiredQuery, Rest, before};
 use store::packs::PackState;
-use store::{Column, Comparison, ExecutionKey, Filter, Store, StoreError, Value};
+use store::{ExecutionKey, Store, StoreError};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until};
-use uuid::Uuid;
 
 use super::NamespaceById;
 use super::call::{Call, InboxEntry, Target};
@@ -47,7 +47,7 @@ const REST_MAX: Duration = Duration::from_secs(1);
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// The kinds whose closed runs are stored. Those that own rows never close in the store.
-const KINDS: [Kind; 6] = [
+pub(super) const KINDS: [Kind; 6] = [
     Kind::Workflow,
     Kind::Activity,
     Kind::Schedule,
@@ -98,14 +98,15 @@ impl Task {
     fn take_news(&mut self) -> bool {
         let news = self.expiry.begin_round();
         let serves = !self.inboxes.slots(|_| true).is_empty();
-        self.lanes.follow(if serves { self.namespaces.known() } else { Vec::new() });
-        if news.has_opened {
+        self.lanes.follow(if serves { self.namespaces.expiring() } else { Vec::new() });
+        let has_opened = !news.opened.is_empty();
+        if has_opened {
             self.lanes.read_all_again();
         }
         for (namespace, close_time) in news.closed {
             self.lanes.expect(namespace, close_time);
         }
-        news.has_opened
+        has_opened
     }
 
     /// Waits until runs are due, or something has changed.
@@ -179,33 +180,28 @@ impl Task {
 
     /// Reads the next page of a namespace. Returns the runs that may be deleted.
     async fn read(&mut self, namespace: &Arc<Namespace>) -> Result<Vec<Expired>, StoreError> {
-        if self.lanes.take_turn(namespace.id) {
-            self.remind_bus(namespace).await;
-        }
-        let (id, retention, time) = (namespace.id, namespace.retention, self.clock.read());
-        let Some(after) = self.lanes.begin_page(id, time.time()) else { return Ok(Vec::new()) };
+        let (id, retention, now) = (namespace.id, namespace.retention, self.clock.now());
+        let Some(after) = self.lanes.begin_page(id, now) else { return Ok(Vec::new()) };
         let query = ExpiredQuery {
             namespace: id,
             divisions: KINDS.into_iter().filter_map(Kind::division).collect(),
             slots: self.inboxes.slots(|_| true),
             after,
-            closed_before: time.time().before(retention).0.saturating_add(1),
+            closed_before: now.before(retention).0.saturating_add(1),
             limit: PAGE,
         };
         let mut page = self.store.expired(query).await?;
-        let goes_early = |run: &Expired| run.is_silent() && run.wake_at > Some(time.time().0);
-        if page.runs.iter().any(goes_early) && self.lanes.take_announcement(id) {
-            self.announce(namespace).await;
+        if let Some(earlier) = earlier_retention(&page.runs, now).filter(|it| *it > retention)
+            && let Some(granted) = self.namespaces.grant_grace(id, earlier, now)
+        {
+            granted.await?;
+            self.lanes.expect(id, Timestamp::MIN);
+            return Ok(Vec::new());
         }
-        let certain_at =
-            |run: &Expired| time.certain_at(Timestamp(run.close_time), retention, Duration::ZERO);
-        // A deletion cannot be undone. The doubt is about all runs from this one up to the last jump of the clock.
-        if let Some(first) = page.runs.iter().position(|run| certain_at(run) > time.time()) {
-            let run = &page.runs[first];
-            self.lanes.hold(id, Timestamp(run.close_time), certain_at(run));
-            page.runs.truncate(first);
-            page.rest = Rest::After(before(time.last_jump().0.saturating_add(1)));
+        if self.lanes.take_turn(id) {
+            self.remind_bus(namespace).await;
         }
+        self.hold_in_doubt(namespace, &mut page);
         self.lanes.end_page(id, page.rest);
         if namespace.is_archived {
             self.archived(namespace, page.runs).await
@@ -214,16 +210,22 @@ impl Task {
         }
     }
 
-    /// Warns of runs that go earlier than their wake times say. An earlier version would have kept them until then.
-    async fn announce(&self, namespace: &Namespace) {
-        let until = self.clock.now().before(namespace.retention);
-        let runs = count_closed(&*self.store, namespace.id, until).await.ok();
-        tracing::warn!(
-            namespace = %namespace.name,
-            retention = ?namespace.retention,
-            runs,
-            "the retention was shortened before this start: the server removes the closed runs that are older; a longer one saves what is left"
-        );
+    /// Leaves out the runs that only a jump of the clock has made due. A deletion cannot be undone.
+    fn hold_in_doubt(&mut self, namespace: &Namespace, page: &mut ExpiredPage) {
+        let (time, before_jump) = (self.clock.read(), self.clock.before_jump());
+        let certain_at = |time: SteadyTime, run: &Expired| {
+            time.certain_at(Timestamp(run.close_time), namespace.retention, Duration::ZERO)
+        };
+        let is_in_doubt = |run: &Expired| {
+            before_jump.into_iter().chain([time]).all(|time| certain_at(time, run) > time.time())
+        };
+        // The doubt is about all runs from this one up to the jump.
+        if let Some(first) = page.runs.iter().position(is_in_doubt) {
+            let run = &page.runs[first];
+            self.lanes.hold(namespace.id, Timestamp(run.close_time), certain_at(time, run));
+            page.runs.truncate(first);
+            page.rest = Rest::After(before(time.last_jump().0.saturating_add(1)));
+        }
     }
 
     /// Leaves out the runs that an archive must have first.
@@ -281,26 +283,10 @@ impl Task {
     }
 }
 
-/// How many runs of all kinds have closed at this time or earlier.
-pub(super) async fn count_closed(
-    store: &dyn Store,
-    namespace: Uuid,
-    until: Timestamp,
-) -> Result<u64, StoreError> {
-    let value = Value::Int(until.0);
-    let is_old = Filter::Compare { column: Column::CloseTime, op: Comparison::Le, value };
-    let mut count = 0;
-    for kind in KINDS {
-        let division = kind.division().map(|division| Filter::Compare {
-            column: Column::Division,
-            op: Comparison::Eq,
-            value: Value::Text(division.to_owned()),
-        });
-        let filter = Filter::all(division.into_iter().chain([is_old.clone()]).collect());
-        let groups = store.count(namespace, &filter, &[]).await?;
-        count += groups.iter().map(|(_, count)| count).sum::<u64>();
-    }
-    Ok(count)
+/// The longest retention that one of these runs has closed under, and that is not over. Its wake time shows it.
+fn earlier_retention(runs: &[Expired], now: Timestamp) -> Option<Duration> {
+    let early = runs.iter().filter(|run| run.is_silent() && run.wake_at > Some(now.0));
+    early.filter_map(|run| Some(Timestamp(run.wake_at?).since(Timestamp(run.close_time)))).max()
 }
 
 fn warn(error: &StoreError) {

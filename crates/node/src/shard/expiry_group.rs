@@ -58,7 +58,7 @@ impl Shard {
         }
         if has_asked
             || self.cache.tombstone(key.run_id).is_some()
-            || !self.expiry.is_unchanged(key.run_id)
+            || !self.expiry.is_unchanged(self.id, key.run_id)
         {
             return Verdict::Again;
         }

@@ -37,8 +37,6 @@ struct Lane {
     is_new: bool,
     /// The log says that runs are late for their archive.
     has_warned: bool,
-    /// A log has the number of the runs that the present retention removes earlier than the one before.
-    is_announced: bool,
 }
 
 /// Runs that were due, and had to stay.
@@ -60,15 +58,7 @@ impl Held {
 impl Lane {
     fn new(namespace: Arc<Namespace>) -> Self {
         let from = Some(Timestamp::MIN);
-        Self {
-            namespace,
-            from,
-            pass: None,
-            held: None,
-            is_new: true,
-            has_warned: false,
-            is_announced: false,
-        }
+        Self { namespace, from, pass: None, held: None, is_new: true, has_warned: false }
     }
 
     fn due_at(&self) -> Option<Timestamp> {
@@ -92,17 +82,15 @@ impl Lanes {
             Some(lane) if keeps_alike(&lane.namespace, &namespace) => {
                 (namespace.id, Lane { namespace, ..lane })
             }
-            // The node that has got the request has warned.
-            Some(_) => (namespace.id, Lane { is_announced: true, ..Lane::new(namespace) }),
-            None => (namespace.id, Lane::new(namespace)),
+            _ => (namespace.id, Lane::new(namespace)),
         };
         self.lanes = namespaces.into_iter().map(lane_of).collect();
     }
 
     pub(super) fn read_all_again(&mut self) {
         for lane in self.lanes.values_mut() {
-            let (has_warned, is_announced) = (lane.has_warned, lane.is_announced);
-            *lane = Lane { has_warned, is_announced, ..Lane::new(Arc::clone(&lane.namespace)) };
+            let has_warned = lane.has_warned;
+            *lane = Lane { has_warned, ..Lane::new(Arc::clone(&lane.namespace)) };
         }
     }
 
@@ -136,12 +124,6 @@ impl Lanes {
     pub(super) fn take_turn(&mut self, namespace: Uuid) -> bool {
         self.last = namespace;
         self.lanes.get_mut(&namespace).is_some_and(|lane| std::mem::take(&mut lane.is_new))
-    }
-
-    /// Returns true once for a retention that was set before this node had a lane for it.
-    pub(super) fn take_announcement(&mut self, namespace: Uuid) -> bool {
-        let lane = self.lanes.get_mut(&namespace);
-        lane.is_some_and(|lane| !std::mem::replace(&mut lane.is_announced, true))
     }
 
     /// Where to read next. A pass goes to its end before held runs are read again, so that these block no others.

@@ -54,8 +54,8 @@ pub(super) struct News {
     pub(super) closed: HashMap<Uuid, Timestamp>,
     /// How often closed runs were written since the last round or group began.
     count: usize,
-    /// A shard has opened an epoch since the last round began.
-    pub(super) has_opened: bool,
+    /// The shards that have opened an epoch since the last round began.
+    pub(super) opened: HashSet<u32>,
     /// During a round: the closed runs that have left memory after a change. What the round has read of them may be out of date.
     changed: Option<HashSet<Uuid>>,
 }
@@ -73,8 +73,8 @@ impl Expiry {
     }
 
     /// A shard has opened an epoch. Others may have written its runs, or its own commits may have failed.
-    pub(super) fn shard_opened(&self) {
-        lock(&self.0.news).has_opened = true;
+    pub(super) fn shard_opened(&self, shard: u32) {
+        lock(&self.0.news).opened.insert(shard);
         self.look_again();
     }
 
@@ -86,9 +86,10 @@ impl Expiry {
     }
 
     /// Whether a run that is not in memory still is as this round has read it.
-    pub(super) fn is_unchanged(&self, run_id: Uuid) -> bool {
+    pub(super) fn is_unchanged(&self, shard: u32, run_id: Uuid) -> bool {
         let news = lock(&self.0.news);
-        !news.has_opened && news.changed.as_ref().is_some_and(|changed| !changed.contains(&run_id))
+        !news.opened.contains(&shard)
+            && news.changed.as_ref().is_some_and(|changed| !changed.contains(&run_id))
     }
 
     pub(super) fn look_again(&self) {

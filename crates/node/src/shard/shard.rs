@@ -578,7 +578,7 @@ impl Shard {
             self.permits.remove(&cell.key.run_id);
         }
         self.outside.wake_ups.tell(Note::Opened(self.id, self.recovering.take()));
-        self.expiry.shard_opened();
+        self.expiry.shard_opened(self.id);
         // Loads that are under way may have read too early, too.
         self.kept.extend(self.loads.abort());
         self.serve_kept();

@@ -129,9 +129,18 @@ impl NamespaceById for OneNamespace {
         }
     }
 
-    fn known(&self) -> Vec<Arc<Namespace>> {
+    fn expiring(&self) -> Vec<Arc<Namespace>> {
         let is_known = !self.unknown.load(Ordering::SeqCst) && !self.deleted.load(Ordering::SeqCst);
         Vec::from_iter(is_known.then(|| Arc::clone(&lock(&self.namespace))))
+    }
+
+    fn grant_grace(
+        &self,
+        _: Uuid,
+        _: Duration,
+        _: Timestamp,
+    ) -> Option<BoxFuture<'_, Result<(), StoreError>>> {
+        None
     }
 
     fn changes(&self) -> &Notify {

@@ -28,6 +28,7 @@ mod moving;
 mod page;
 mod print;
 mod quota;
+mod retention;
 mod runbook;
 mod session;
 mod site;
@@ -175,6 +176,9 @@ async fn work(asked: &Work, look: page::Look) -> Result<ExitCode, String> {
             event::event(session, &asked.command).await.map(|()| ExitCode::SUCCESS)
         }
         Work::Function(asked) => function::function(session, &asked.command).await,
+        Work::Retention(asked) => {
+            retention::retention(session, &asked.command).await.map(|()| ExitCode::SUCCESS)
+        }
         Work::Batch(asked) => many::batch(session, &asked.command).await,
     }
 }

@@ -48,7 +48,9 @@ fn shortened(command: Command) -> Command {
     let about = first_sentence(command.get_about());
     command
         .about(about)
-        .hide(["test-server", "server", "site", "cold", "mcp"].contains(&name.as_str()))
+        .hide(
+            ["test-server", "server", "site", "cold", "mcp", "retention"].contains(&name.as_str()),
+        )
         .disable_help_subcommand(true)
         .disable_help_flag(true)
         .disable_version_flag(true)

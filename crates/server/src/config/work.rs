@@ -6,6 +6,7 @@ use super::calling::{Calling, Limit, parse_text};
 use super::event_command::EventArguments;
 use super::function_command::FunctionArguments;
 use super::job_command::JobArguments;
+use super::retention_command::RetentionArguments;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Work {
@@ -61,6 +62,12 @@ Examples:
 Examples:
   steadfast batch stop retry-5f0c2a7e45b1         the id is from the command that has begun it")]
     Batch(BatchArguments),
+    /// Show, change or undo how long closed runs are kept.
+    #[command(after_help = "\
+Examples:
+  steadfast retention set 30d -n billing
+  steadfast retention undo -n billing             within a day of a mistake")]
+    Retention(RetentionArguments),
 }
 
 impl Work {
@@ -72,6 +79,7 @@ impl Work {
             | Self::Job(JobArguments { calling, .. })
             | Self::Event(EventArguments { calling, .. })
             | Self::Function(FunctionArguments { calling, .. })
+            | Self::Retention(RetentionArguments { calling, .. })
             | Self::Batch(BatchArguments { calling, .. }) => calling,
         }
     }

@@ -102,6 +102,10 @@ pub(super) const KEYS: &[Key] = keys! {
         "The time between later checks."
     ["system.namespaceMinRetentionLocal"] => limits.retention_min:
         "The shortest [retention](../operate/retention.md) that a namespace may get. Lower it only for tests."
+    ["retention.gracePeriod"] => limits.retention_grace:
+        "How long a shorter retention [waits](../operate/retention.md#a-shorter-retention-waits-for-a-day) before it reaches what is stored. With 0, it deletes at once."
+    ["worker.protectedNamespaces"] => limits.protected_namespaces, by set_protected_namespaces:
+        "A list of the namespaces that nobody may delete."
     ["worker.batcherRPS"] => limits.batch_rate_max:
         "Calls a second of one batch operation."
     ["worker.batcherConcurrency"] => limits.batch_concurrency:
@@ -182,6 +186,13 @@ fn set_blob_size(settings: &mut Settings, value: &Value) -> Result<(), Expected>
 
 fn set_event_chain_max(settings: &mut Settings, value: &Value) -> Result<(), Expected> {
     settings.limits.event_chain_max = u32::try_from(read::<i64>(value)?).unwrap_or(u32::MAX);
+    Ok(())
+}
+
+fn set_protected_namespaces(settings: &mut Settings, value: &Value) -> Result<(), Expected> {
+    let one = value.as_str().map(|name| vec![name.to_owned()]);
+    settings.limits.protected_namespaces =
+        one.or(read(value).ok()).ok_or("a list of namespaces")?;
     Ok(())
 }
 

@@ -169,6 +169,9 @@ impl Background {
     /// Measures how the database grows, and moves runs to the cold store. A member of a cluster must have joined.
     pub(super) fn keep_storage(&mut self, frontend: &Arc<Frontend>) {
         self.0.extend(frontend.cold.iter().flat_map(cold::Cold::start));
+        let own = frontend.clone();
+        let follow = move || api::storage::follow_grace_periods(own.clone());
+        self.0.push(restarting("follow grace periods", follow));
         let frontend = frontend.clone();
         self.0.push(restarting("measure the growth of the database", move || {
             api::storage::follow_growth(frontend.clone())

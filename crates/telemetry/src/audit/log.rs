@@ -9,7 +9,7 @@ use base::sync::{Mutex, lock};
 use futures_util::FutureExt;
 use futures_util::future::Shared;
 use store::{AuditEntry, AuditPage, AuditQuery, Store, StoreError, StoreFuture};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 
 use super::event::Event;
@@ -24,6 +24,9 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 pub struct AuditLog {
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
+    /// What the operator has set for this server.
+    retention: Duration,
+    in_force: watch::Sender<Option<Duration>>,
     refusals: Mutex<Refusals>,
     /// Tells the task that writes repeats that there may be some.
     repeated: Notify,
@@ -32,13 +35,16 @@ pub struct AuditLog {
 }
 
 impl AuditLog {
-    /// Returns the log and its background tasks. Entries are deleted after `retention`.
+    /// Returns the log and its background tasks. It deletes no entry before [`Self::keep_for`].
     pub fn start(
         store: Arc<dyn Store>,
         clock: Arc<dyn Clock>,
         retention: Duration,
     ) -> (Arc<Self>, [JoinHandle<()>; 2]) {
+        let (in_force, followed) = watch::channel(None);
         let log = Arc::new(Self {
+            retention,
+            in_force,
             store: Arc::clone(&store),
             clock: Arc::clone(&clock),
             refusals: Mutex::new(Refusals::new(clock.now())),
@@ -49,10 +55,31 @@ impl AuditLog {
         let tasks = [
             restarting("write repeated refusals", move || Arc::clone(&own).write_repeats()),
             restarting("delete old audit entries", move || {
-                retention::run(Arc::clone(&store), Arc::clone(&clock), retention)
+                retention::run(Arc::clone(&store), Arc::clone(&clock), followed.clone())
             }),
         ];
         (log, tasks)
+    }
+
+    pub fn retention(&self) -> Duration {
+        self.retention
+    }
+
+    /// Deletes entries after this time from now on, but never before the log's own retention.
+    pub fn keep_for(&self, in_force: Duration) {
+        let longer = Some(in_force.max(self.retention));
+        self.in_force.send_if_modified(|it| std::mem::replace(it, longer) != longer);
+    }
+
+    /// The age of the oldest entry, if a server with this retention would have deleted it by now.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub async fn overdue(&self) -> Result<Option<Duration>, StoreError> {
+        let age = retention::oldest(&*self.store).await?.map(|time| self.clock.now().since(time));
+        Ok(age.filter(|age| {
+            age.saturating_sub(self.retention) > 2 * retention::delay(self.retention)
+        }))
     }
 
     /// The entry of a call that may change something, for its [`crate::call_context::CallContext`]. Each of `further`

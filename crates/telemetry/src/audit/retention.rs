@@ -7,6 +7,7 @@ use std::time::Duration;
 use base::clock::Clock;
 use engine::values::time::Timestamp;
 use store::{AuditQuery, SERIES_SPAN_MAX, Store, StoreError};
+use tokio::sync::watch;
 
 /// How many entries, or series of them, one commit deletes. Callers of all shards wait for that commit.
 const COUNT_MAX: u32 = 256;
@@ -17,8 +18,16 @@ const DELAY_MAX: Duration = Duration::from_secs(3600);
 /// The pause after the store has failed.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 
-pub(super) async fn run(store: Arc<dyn Store>, clock: Arc<dyn Clock>, retention: Duration) {
+/// It deletes nothing until it has a retention.
+pub(super) async fn run(
+    store: Arc<dyn Store>,
+    clock: Arc<dyn Clock>,
+    mut in_force: watch::Receiver<Option<Duration>>,
+) {
     loop {
+        let Ok(Some(retention)) = in_force.wait_for(Option::is_some).await.map(|it| *it) else {
+            return;
+        };
         let pause = match delete_some(store.as_ref(), clock.as_ref(), retention).await {
             Ok(pause) => pause,
             Err(StoreError::Closed) => return,
@@ -27,8 +36,20 @@ pub(super) async fn run(store: Arc<dyn Store>, clock: Arc<dyn Clock>, retention:
                 RETRY_AFTER
             }
         };
-        tokio::time::sleep(pause).await;
+        if let Ok(Err(_)) = tokio::time::timeout(pause, in_force.changed()).await {
+            return;
+        }
     }
+}
+
+pub(super) async fn oldest(store: &dyn Store) -> Result<Option<Timestamp>, StoreError> {
+    let query = AuditQuery { oldest_first: true, count_max: 1, ..AuditQuery::default() };
+    Ok(store.audit_list(query).await?.entries.pop().map(|entry| Timestamp(entry.time)))
+}
+
+/// Without a delay, a steady stream of entries would cause a commit after each pause.
+pub(super) fn delay(retention: Duration) -> Duration {
+    (retention / 10).clamp(SERIES_SPAN_MAX, DELAY_MAX)
 }
 
 /// Deletes some entries whose retention is over. Returns how long to wait before the next call.
@@ -37,13 +58,11 @@ async fn delete_some(
     clock: &dyn Clock,
     retention: Duration,
 ) -> Result<Duration, StoreError> {
-    let query = AuditQuery { oldest_first: true, count_max: 1, ..AuditQuery::default() };
-    let oldest = store.audit_list(query).await?.entries.pop();
+    let oldest = oldest(store).await?;
     let time = clock.read();
     let now = time.time();
-    let oldest = oldest.map_or(now, |entry| Timestamp(entry.time).min(now));
-    // Without a delay, a steady stream of entries would cause a commit after each pause.
-    let delay = (retention / 10).clamp(SERIES_SPAN_MAX, DELAY_MAX);
+    let oldest = oldest.map_or(now, |oldest| oldest.min(now));
+    let delay = delay(retention);
     // A deletion cannot be undone, so it waits while the clock is in doubt.
     let due = time.certain_at(oldest, retention, Duration::ZERO).after(delay);
     if due > now {

@@ -1,8 +1,10 @@
 //! Namespaces by their ids.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use engine::Namespace;
+use engine::values::time::Timestamp;
 use futures_util::future::BoxFuture;
 use store::StoreError;
 use tokio::sync::Notify;
@@ -13,8 +15,16 @@ pub trait NamespaceById: Send + Sync {
     /// A known namespace never becomes unknown.
     fn namespace_by_id(&self, id: Uuid) -> NamespaceLookup;
 
-    /// All that are [known](NamespaceLookup::Known).
-    fn known(&self) -> Vec<Arc<Namespace>>;
+    /// All that are [known](NamespaceLookup::Known), except those whose runs all stay because their archival has just ended.
+    fn expiring(&self) -> Vec<Arc<Namespace>>;
+
+    /// Puts an earlier, longer retention back in force for a grace period. `None` if the present one has had its grace period.
+    fn grant_grace(
+        &self,
+        id: Uuid,
+        earlier: Duration,
+        now: Timestamp,
+    ) -> Option<BoxFuture<'_, Result<(), StoreError>>>;
 
     /// Tells one task when a namespace has changed.
     fn changes(&self) -> &Notify;

@@ -3,6 +3,7 @@
 mod archival;
 mod emptied;
 mod lookup;
+mod shortening;
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +13,7 @@ use std::time::Duration;
 use base::error::WireError;
 use engine::Namespace;
 use engine::search::search_attributes;
+use engine::values::time::Timestamp;
 use futures_util::future::BoxFuture;
 use prost::Message;
 use proto::temporal::api::enums::v1::NamespaceState;
@@ -19,12 +21,13 @@ use proto::temporal::api::errordetails::v1::NamespaceAlreadyExistsFailure;
 use proto::temporal::api::namespace::v1::BadBinaryInfo;
 use store::{Store, StoreError};
 use telemetry::call_context::CallContext;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use uuid::Uuid;
 
 pub use self::archival::{Archival, Archived};
 use self::emptied::Emptied;
 pub use self::lookup::{NamespaceById, NamespaceLookup};
+pub use self::shortening::{Retained, Shortening, follow_archival};
 use crate::registry;
 use crate::registry::{Entries, Registries, Registry, Write, put};
 
@@ -58,10 +61,10 @@ pub struct Record {
     pub description: String,
     #[prost(string, tag = "5")]
     pub owner_email: String,
-    /// Data that users attach to the namespace, and the settings of its [`Archival`].
+    /// Data that users attach to the namespace, the settings of its [`Archival`], and a [`Shortening`].
     #[prost(btree_map = "string, string", tag = "6")]
     pub data: BTreeMap<String, String>,
-    /// How many seconds closed runs are kept.
+    /// How many seconds closed runs are kept. During a [`Shortening`], it is the longer retention.
     #[prost(uint64, tag = "7")]
     pub retention_s: u64,
     /// Custom search attributes: name to `IndexedValueType`.
@@ -143,6 +146,7 @@ pub struct Namespaces {
     registry: Registry<Entry>,
     emptied: Emptied,
     changes: Arc<Notify>,
+    watched: watch::Receiver<()>,
     cluster_id: String,
 }
 
@@ -161,20 +165,27 @@ impl Namespaces {
         let emptied = Emptied::open(registries).await?;
         let changes = Arc::new(Notify::new());
         let notify = Arc::clone(&changes);
+        let (watchers, watched) = watch::channel(());
         let listener = move |_: &Entries<Entry>, writes: &[Write<Entry>]| {
             if !writes.is_empty() {
                 notify.notify_one();
+                watchers.send_replace(());
             }
         };
         let registry = Registry::open_with(registries, listener).await?;
         let create = |all: &Entries<Entry>| Ok(((), needed(all, wanted, search_attributes)));
         registry.change::<_, StoreError>(create).await?;
-        Ok(Self { registry, emptied, changes, cluster_id })
+        Ok(Self { registry, emptied, changes, watched, cluster_id })
     }
 
     /// This cluster's id, chosen when the store was first used.
     pub fn cluster_id(&self) -> &str {
         &self.cluster_id
+    }
+
+    /// Tells of each change, also of those that other servers make.
+    pub fn watch(&self) -> watch::Receiver<()> {
+        self.watched.clone()
     }
 
     /// See [`Registry::catch_up`].
@@ -254,6 +265,19 @@ impl Namespaces {
         };
         self.registry.change(change).await
     }
+
+    /// For the server's own changes. A namespace that is deleted meanwhile stays as it is.
+    pub async fn adjust(&self, id: Uuid, change: impl Fn(&mut Record)) -> Result<(), StoreError> {
+        let change = |all: &Entries<Entry>| {
+            let Some(entry) = all.get(&id.to_string()).filter(|entry| !entry.is_deleted()) else {
+                return Ok(((), Vec::new()));
+            };
+            let mut record = entry.record.clone();
+            change(&mut record);
+            Ok(((), put(key(&record), record.into()).1))
+        };
+        self.registry.change(change).await
+    }
 }
 
 impl NamespaceById for Namespaces {
@@ -272,8 +296,25 @@ impl NamespaceById for Namespaces {
         }
     }
 
-    fn known(&self) -> Vec<Arc<Namespace>> {
-        self.registry.entries().by_name().map(|entry| Arc::clone(&entry.namespace)).collect()
+    fn expiring(&self) -> Vec<Arc<Namespace>> {
+        let expires = |entry: &Arc<Entry>| {
+            Retained::Runs.waiting(&entry.record).is_none_or(|it| !it.ends_archival())
+        };
+        self.all().into_iter().filter(expires).map(|entry| Arc::clone(&entry.namespace)).collect()
+    }
+
+    fn grant_grace(
+        &self,
+        id: Uuid,
+        earlier: Duration,
+        now: Timestamp,
+    ) -> Option<BoxFuture<'_, Result<(), StoreError>>> {
+        self.by_id(id).filter(|entry| shortening::lacks_grace(&entry.record, earlier))?;
+        Some(Box::pin(self.adjust(id, move |record| {
+            if shortening::lacks_grace(record, earlier) {
+                Retained::Runs.prolong(record, earlier, now);
+            }
+        })))
     }
 
     fn changes(&self) -> &Notify {

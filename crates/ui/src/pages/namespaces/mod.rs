@@ -22,8 +22,7 @@ use crate::frame::{Page, Place};
 use crate::routes::Routes;
 
 const PAGE_SIZE: i32 = 100;
-const RETENTION: &str =
-    "A change also applies to those that have already closed. Running ones are always kept.";
+const RETENTION: &str = "A shorter time reaches those that have already closed after a grace period. Running ones are always kept.";
 
 pub(crate) fn routes() -> Routes {
     let settings = "/namespaces/{namespace}/settings";
@@ -32,6 +31,7 @@ pub(crate) fn routes() -> Routes {
         .form("/new-namespace", SERVER_ADMIN, new, register)
         .page(settings, READ, settings::show)
         .action(settings, ADMIN, settings::save)
+        .action(&format!("{settings}/undo-retention"), ADMIN, retention::undo)
         .form(&format!("{settings}/delete"), ADMIN, settings::ask, settings::delete)
         .form(&format!("{settings}/add-attribute"), ADMIN, attributes::new, attributes::add)
         .form(&format!("{settings}/remove-attribute"), ADMIN, attributes::ask, attributes::remove)

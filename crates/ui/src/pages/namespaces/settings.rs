@@ -98,13 +98,7 @@ pub(super) async fn save(view: View, mut typed: Typed) -> Result<Response, Failu
 }
 
 /// Without a cold store, there is nothing to choose, unless the namespace still asks for an archive.
-async fn archival(view: &View, typed: &Typed) -> Markup {
-    let request = DescribeStorageRequest {
-        namespace: view.namespace.clone(),
-        accept_old: true,
-        ..Default::default()
-    };
-    let has_cold_store = view.call(request).await.is_ok_and(|report| report.has_cold_store);
+fn archival(typed: &Typed, has_cold_store: bool) -> Markup {
     let help = match has_cold_store {
         true => {
             "The archive is in the cold store. Deleting a workflow does not remove it from there."
@@ -119,7 +113,13 @@ async fn archival(view: &View, typed: &Typed) -> Markup {
 }
 
 async fn page(view: &View, typed: &Typed) -> Result<Response, Failure> {
-    let (attributes, archival) = (attributes::list(view).await?, archival(view, typed).await);
+    let request = DescribeStorageRequest {
+        namespace: view.namespace.clone(),
+        accept_old: true,
+        ..Default::default()
+    };
+    let (attributes, report) =
+        (attributes::list(view).await?, view.call(request).await.unwrap_or_default());
     let main = html! {
         p.crumb { a href="/namespaces" { "Namespaces" } }
         div.row {
@@ -127,13 +127,14 @@ async fn page(view: &View, typed: &Typed) -> Result<Response, Failure> {
             span.row.end { a.btn.kill href=(view.link(["settings", "delete"])) { "Delete…" } }
         }
         (typed.problem())
+        (super::retention::notice(view, &report))
         div.cols {
             form.box.flow method="post" {
                 h2 { "Settings" }
                 (typed.text("description", "Description", "An empty field keeps the old text."))
                 (typed.text("owner", "Owner", "An empty field keeps the old text."))
                 (typed.text("retention", "Keep closed workflows for", RETENTION))
-                (archival)
+                (archival(typed, report.has_cold_store))
                 (buttons("", "Save", "/namespaces"))
             }
             section { (attributes::table(view, &attributes)) }
@@ -160,7 +161,7 @@ async fn confirmation(view: View, typed: Typed) -> Result<Response, Failure> {
         p.crumb { a href="/namespaces" { "Namespaces" } " / " a.id href=(back) { (view.namespace) } }
         h1 { "Delete the namespace " span.id { (view.namespace) } "?" }
         p.note.is-bad {
-            b { "Everything in it is deleted, also running workflows." }
+            b { "Everything in it is deleted, also running workflows, jobs, functions and streams." }
             " They stop at once and cannot clean up. This cannot be undone."
         }
         (typed.problem())
