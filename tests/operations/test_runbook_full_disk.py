@@ -108,9 +108,9 @@ async def test_full_disk(tmp_path, disk):
         trial.env["DB"] = str(larger / "steadfast.db")
         trial.systemctl("start")
 
-        await trial.run("retention")
+        await trial.run("retention", flags=" --yes")
         assert (
-            trial.api("namespaces/default")["config"]["workflowExecutionRetentionTtl"] == "86400s"
+            trial.api("namespaces/default")["config"]["workflowExecutionRetentionTtl"] == "43200s"
         )
         await trial.run("delete", BEFORE=datetime.now(UTC).isoformat())
         await counted(client, "WorkflowId = 'large'", 0)

@@ -112,7 +112,8 @@ fn watched(fd: c_int) -> Option<u64> {
     let database = std::env::var_os("POWER_DATABASE")?;
     let path = or_abort("name a file", fs::read_link(format!("/proc/self/fd/{fd}")));
     let suffix = path.as_os_str().as_bytes().strip_prefix(database.as_bytes())?;
-    (suffix != b"-shm" && suffix != b"-lock").then(|| metadata.ino())
+    let has_data = suffix != b"-shm" && suffix != b"-lock" && !suffix.starts_with(b"-reserve");
+    has_data.then(|| metadata.ino())
 }
 
 fn record<T: Default + PartialEq>(fd: c_int, call: &Call, real: impl FnOnce() -> T) -> T {

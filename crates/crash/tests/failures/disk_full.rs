@@ -1,11 +1,14 @@
 //! A disk that becomes full while the server runs. The server must refuse writes with a clear error and lose no
 //! acknowledged work. When there is space again, it must continue without a restart.
 
+use std::ffi::CStr;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use client::{Client, payload};
+use proto::temporal::api::namespace::v1::NamespaceConfig;
+use proto::temporal::api::workflowservice::v1::UpdateNamespaceRequest;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 use steadfast_crash::api;
 use steadfast_crash::process::{Server, Start};
@@ -28,8 +31,7 @@ struct SmallDisk {
 }
 
 impl SmallDisk {
-    fn mount(place: &Path) -> Self {
-        let options = c"size=48m";
+    fn mount(place: &Path, options: &CStr) -> Self {
         mount("tmpfs", place, "tmpfs", MountFlags::empty(), Some(options)).unwrap();
         Self { place: place.to_owned() }
     }
@@ -37,17 +39,21 @@ impl SmallDisk {
     fn ballast(&self) -> PathBuf {
         self.place.join("ballast")
     }
-}
 
-impl DiskLimit for SmallDisk {
-    fn fill(&mut self, _server: &Server) {
-        let mut ballast = File::create(self.ballast()).unwrap();
+    fn take_all_room(&self) {
+        let mut ballast = File::options().create(true).append(true).open(self.ballast()).unwrap();
         let mut size = 1 << 20;
         while size > 0 {
             if ballast.write_all(&vec![0; size]).is_err() {
                 size /= 2;
             }
         }
+    }
+}
+
+impl DiskLimit for SmallDisk {
+    fn fill(&mut self, _server: &Server) {
+        self.take_all_room();
     }
 
     fn release(&mut self, _server: &Server) {
@@ -195,7 +201,7 @@ async fn check_all(client: &Client, taken: &[(String, String)]) {
 async fn a_full_disk() {
     in_mount_namespace("disk_full::a_full_disk", async {
         let folder = TempDir::new().unwrap();
-        lose_no_work(SmallDisk::mount(folder.path()), folder.path()).await;
+        lose_no_work(SmallDisk::mount(folder.path(), c"size=48m"), folder.path()).await;
     })
     .await;
 }
@@ -204,4 +210,75 @@ async fn a_full_disk() {
 async fn a_limit_on_the_size_of_files() {
     let folder = TempDir::new().unwrap();
     lose_no_work(FileLimit, folder.path()).await;
+}
+
+/// Starts a workflow that closes at once, with a timeout. That needs a commit which no caller asks for.
+async fn start_brief(client: &Client, number: usize, bytes: usize) -> Result<(), Status> {
+    let input = payload::of_bytes(api::noise(bytes));
+    let mut start = api::start(QUEUE, &format!("brief-{number}"), Some(input));
+    start.workflow_run_timeout = Some(proto::Duration { seconds: 0, nanos: 1_000_000 });
+    client.call(start).await.map(drop)
+}
+
+/// Starts workflows until the server refuses even a small one. Returns how many it has taken.
+async fn fill_database(client: &Client) -> usize {
+    let mut taken = 0;
+    for bytes in [100_000, 5_000, 10] {
+        while start_brief(client, taken, bytes).await.is_ok() {
+            taken += 1;
+        }
+    }
+    taken
+}
+
+/// With `has_rival`, another program takes all room that is free, also while the server is stopped.
+async fn expire_on_full_disk(has_rival: bool) {
+    let folder = TempDir::new().unwrap();
+    let disk = SmallDisk::mount(folder.path(), c"size=12m");
+    let database = folder.path().join("steadfast.db");
+    let begin = Start::on(&database).unwrap().on_free_ports().with([
+        "--dynamic-config-value=system.namespaceMinRetentionLocal=1",
+        "--dynamic-config-value=retention.gracePeriod=0",
+    ]);
+    let mut server = begin.serve().await.unwrap();
+    let client = server.client().await.unwrap();
+    let open = [(String::from("open"), start(&client, "open").await.unwrap())];
+    assert!(fill_database(&client).await > 50);
+    if has_rival {
+        server.kill().await.unwrap();
+        disk.take_all_room();
+        server = begin.serve().await.unwrap();
+        disk.take_all_room();
+    }
+    let client = server.client().await.unwrap();
+    assert_eq!(start(&client, "refused").await.unwrap_err().code(), Code::Unavailable);
+    let second = Some(proto::Duration { seconds: 1, nanos: 0 });
+    let config = NamespaceConfig { workflow_execution_retention_ttl: second, ..Default::default() };
+    let shorten = UpdateNamespaceRequest {
+        namespace: "default".into(),
+        config: Some(config),
+        ..Default::default()
+    };
+    when_possible(|| client.call(shorten.clone())).await;
+    // The refusals of these calls must not keep expiry from its work.
+    for id in (0..30).map(|number| format!("after-{number}")) {
+        let attempt = || {
+            let started = start(&client, &id);
+            let rival = async { has_rival.then(|| disk.take_all_room()) };
+            async { tokio::join!(started, rival).0 }
+        };
+        when_possible(attempt).await;
+    }
+    check_all(&client, &open).await;
+    server.terminate().unwrap();
+    assert_eq!(server.ended().await.unwrap().0.code(), Some(0));
+}
+
+#[tokio::test]
+#[ignore = "needs user namespaces"]
+async fn expiry_frees_a_full_disk() {
+    in_mount_namespace("disk_full::expiry_frees_a_full_disk", async {
+        tokio::join!(expire_on_full_disk(false), expire_on_full_disk(true));
+    })
+    .await;
 }

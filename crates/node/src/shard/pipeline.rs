@@ -2,8 +2,10 @@
 //! durable.
 
 use std::collections::VecDeque;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use base::clock::Clock;
 use bytes::Bytes;
@@ -11,7 +13,7 @@ use store::{AuditEntry, Batch, Store, StoreError, StoreFuture, Write};
 use telemetry::audit::PendingEntry;
 use telemetry::call_context::CallContext;
 use telemetry::traces::SpanContext;
-use tokio::time::Instant;
+use tokio::time::{Instant, Sleep, sleep};
 use uuid::Uuid;
 
 use super::cell::CommitId;
@@ -25,6 +27,10 @@ const WRITES_MAX: usize = 32;
 const BYTES_MAX: usize = 64 << 10;
 /// The limit for deadlines. It is separate, so that deadlines and requests do not delay each other.
 const DUE_MAX: usize = 8;
+/// After so many failed commits in a row, deadlines rest. On a full disk, they would end each epoch before expiry can use it.
+const FAILURES_MAX: u32 = 3;
+/// Longer than a round of expiry.
+const REST: Duration = Duration::from_secs(3);
 
 pub(super) struct Pipeline {
     shard: u32,
@@ -48,6 +54,10 @@ pub(super) struct Pipeline {
     firing_deadlines: bool,
     /// Batches that the store has, oldest first. Their numbers have no gaps and end before `next`.
     flying: VecDeque<Flight>,
+    /// How often the store was unavailable since the last durable commit.
+    failures: u32,
+    /// Set while deadlines rest.
+    rest: Option<Pin<Box<Sleep>>>,
     counters: Arc<Counters>,
 }
 
@@ -114,6 +124,8 @@ impl Pipeline {
             gathered: Totals::default(),
             firing_deadlines: false,
             flying: VecDeque::new(),
+            failures: 0,
+            rest: None,
             counters,
         }
     }
@@ -149,7 +161,7 @@ impl Pipeline {
 
     /// Whether the shard should fire more deadlines.
     pub(super) fn has_room_for_due(&self) -> bool {
-        self.pending.due < DUE_MAX
+        self.pending.due < DUE_MAX && self.rest.is_none()
     }
 
     /// Says whether the next writes are for deadlines.
@@ -237,16 +249,23 @@ impl Pipeline {
         self.next += 1;
     }
 
-    /// Waits for the oldest batch. Returns what waited for it.
+    /// Waits for the oldest batch, or for the end of a rest. Returns what waited for it.
     pub(super) fn poll_durable(
         &mut self,
         context: &mut Context<'_>,
     ) -> Poll<Result<Vec<Release>, StoreError>> {
+        if self.rest.take_if(|rest| rest.as_mut().poll(context).is_ready()).is_some() {
+            return Poll::Ready(Ok(Vec::new()));
+        }
         let Some(oldest) = self.flying.front_mut() else {
             // The shard asks again after it has flushed.
             return Poll::Pending;
         };
-        ready!(oldest.commit.as_mut().poll(context))?;
+        let outcome = ready!(oldest.commit.as_mut().poll(context));
+        let is_unavailable = matches!(outcome, Err(StoreError::Unavailable { .. }));
+        self.failures = if is_unavailable { self.failures.saturating_add(1) } else { 0 };
+        self.rest = (self.failures >= FAILURES_MAX).then(|| Box::pin(sleep(REST)));
+        outcome?;
         let releases = std::mem::take(&mut oldest.releases);
         self.pending.take_away(oldest.totals);
         self.counters.committed(oldest.since.elapsed());

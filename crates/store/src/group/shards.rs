@@ -7,7 +7,7 @@ use crate::error::StoreError;
 use crate::model::{Batch, ExecutionKey, Write};
 
 /// The shards that this store writes.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Shards {
     all: HashMap<u32, Shard>,
     /// The shards for which the present transaction opens an epoch, with their previous state.

@@ -174,13 +174,15 @@ fn checkpoint(conn: &Connection) {
     }
 }
 
-/// Runs a checkpoint in one of SQLite's modes, and ends the process if its sync fails.
+/// Runs a checkpoint in one of SQLite's modes, and ends the process if its sync fails. Returns false if another connection was in its way.
 ///
 /// An earlier checkpoint may have left its pages to this sync. After a failure, Linux no longer tries to write them, and SQLite
 /// never copies them again, so the next sync would succeed without them. Only a new start copies the whole WAL. A panic is not
 /// enough: SQLite deletes the WAL when its last connection closes.
-pub(super) fn run_checkpoint(conn: &Connection, mode: &str) -> rusqlite::Result<()> {
-    let done = conn.query_row(&format!("PRAGMA wal_checkpoint({mode})"), (), |_| Ok(()));
+pub(super) fn run_checkpoint(conn: &Connection, mode: &str) -> rusqlite::Result<bool> {
+    let done = conn.query_row(&format!("PRAGMA wal_checkpoint({mode})"), (), |row| {
+        Ok(!row.get::<_, bool>(0)?)
+    });
     if done
         .as_ref()
         .is_err_and(|cause| cause.sqlite_extended_error_code() == Some(SQLITE_IOERR_FSYNC))

@@ -21,7 +21,7 @@ pub(super) fn planned(file: &Path) -> Option<Disk> {
 
 /// As in `files`, this must not ask Linux for the times of the file.
 #[cfg(target_os = "linux")]
-fn size(file: &Path) -> Option<u64> {
+pub(super) fn size(file: &Path) -> Option<u64> {
     use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
     match statx(CWD, file, AtFlags::empty(), StatxFlags::SIZE) {
         Ok(found) => Some(found.stx_size),
@@ -30,19 +30,19 @@ fn size(file: &Path) -> Option<u64> {
 }
 
 #[cfg(not(target_os = "linux"))]
-fn size(file: &Path) -> Option<u64> {
+pub(super) fn size(file: &Path) -> Option<u64> {
     std::fs::metadata(file).ok().map(|found| found.len())
 }
 
 /// Bytes that this process may still write, and all bytes of the disk.
 #[cfg(unix)]
-fn room(file: &Path) -> Option<(u64, u64)> {
+pub(super) fn room(file: &Path) -> Option<(u64, u64)> {
     let found = rustix::fs::statvfs(file).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
     Some((bytes(found.f_bavail), bytes(found.f_blocks)))
 }
 
 #[cfg(not(unix))]
-fn room(_: &Path) -> Option<(u64, u64)> {
+pub(super) fn room(_: &Path) -> Option<(u64, u64)> {
     Some((0, 0))
 }

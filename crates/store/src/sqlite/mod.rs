@@ -29,6 +29,7 @@ mod queue;
 mod reader;
 mod redo;
 mod registry;
+mod reserve;
 mod row;
 mod schema;
 mod tables;
@@ -114,12 +115,14 @@ impl SqliteStore {
             .and_then(|checkpointer| Tables::new(conn, files.clone(), backlog, checkpointer))
             .and_then(|tables| Ok((tables.shards()?, tables)))
             .map_err(|cause| open::open_error(path, &cause))?;
+        let is_room_scarce = tables.reserve.scarcity();
         let applier = Applier::start(tables, to_applier).map_err(failed)?;
         let writer = Writer {
             files: files.clone(),
             shards,
             redo,
             applier,
+            is_room_scarce,
             counters: counters.clone(),
             gatherer: Gatherer::default(),
         };

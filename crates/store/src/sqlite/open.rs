@@ -19,7 +19,10 @@ pub(super) const PAGE_SIZE: u32 = 1024;
 const PAGE_SIZE_MIN: u64 = 512;
 
 /// How long a statement waits for another process that reads or copies the file.
-const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How the name of the file ends that keeps room for a full disk.
+pub(super) const RESERVE: &str = "-reserve";
 
 /// What a connection is used for, which decides how much of the file it keeps in memory.
 #[derive(Debug, Clone, Copy)]
@@ -70,8 +73,15 @@ pub(super) fn open(path: &Path) -> Result<(Connection, ProcessLock), StoreError>
     }
     #[cfg(target_os = "linux")]
     drop_cached_wal(path);
+    // SQLite needs room to open its log.
+    remove_reserve(path);
     let conn = prepare(path).map_err(|cause| open_error(path, &cause))??;
     Ok((conn, lock))
+}
+
+pub(super) fn remove_reserve(database: &Path) {
+    // Mostly there is none.
+    let _ = std::fs::remove_file(beside(database, RESERVE));
 }
 
 /// Makes SQLite read the WAL from the disk. After a failed sync, Linux keeps the pages in its cache, and never writes them. SQLite would

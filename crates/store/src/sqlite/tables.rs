@@ -9,9 +9,10 @@ use rusqlite::{Connection, ErrorCode, params};
 
 use super::checkpoint::{Checkpointer, run_checkpoint};
 use super::files::Files;
-use super::open::{Purpose, file_error};
+use super::open::{BUSY_TIMEOUT, Purpose, file_error};
 use super::reader::Job;
 use super::redo::Backlog;
+use super::reserve::{Reserve, is_disk_full};
 use super::row::unsigned;
 use super::{apply, audit, packs, redo, registry};
 use crate::error::StoreError;
@@ -20,6 +21,8 @@ use crate::item::{Item, Verdict, batches, conflict};
 
 /// The pause after the backlog has met a page that seems damaged.
 const READ_AGAIN_AFTER: Duration = Duration::from_millis(200);
+/// How long a checkpoint on a full disk waits for reads to end.
+const READS_END_WITHIN: Duration = Duration::from_secs(1);
 
 pub(super) struct Tables {
     conn: Connection,
@@ -32,6 +35,9 @@ pub(super) struct Tables {
     /// The time of the last entry of the audit log.
     audit_time: i64,
     checkpointer: Checkpointer,
+    pub(super) reserve: Reserve,
+    /// The last transaction has found no room, even with an empty WAL. A part of it may fit.
+    pub(super) was_too_large: bool,
 }
 
 impl Tables {
@@ -49,7 +55,18 @@ impl Tables {
         if let Err(cause) = registry::tidy(&conn) {
             tracing::debug!(%cause, "removed registry entries could not be deleted from the file");
         }
-        Ok(Self { conn, files, in_place: true, backlog, runs, audit_time, checkpointer })
+        let reserve = Reserve::take(files.path(), &conn)?;
+        Ok(Self {
+            conn,
+            files,
+            in_place: true,
+            backlog,
+            runs,
+            audit_time,
+            checkpointer,
+            reserve,
+            was_too_large: false,
+        })
     }
 
     /// The shards with their stored epochs.
@@ -131,15 +148,17 @@ impl Tables {
         redo::end_use(&self.conn).map_err(|cause| file_error(self.files.path(), &cause))
     }
 
-    pub(super) fn close(self) {
+    pub(super) fn close(mut self) {
         self.checkpointer.stop();
+        self.reserve.release();
         // Everything is durable in the WAL. This only copies it into the file.
         let moved = run_checkpoint(&self.conn, "TRUNCATE")
-            .and_then(|()| self.conn.close().map_err(|(_, cause)| cause));
+            .and_then(|_| self.conn.close().map_err(|(_, cause)| cause));
         if let Err(cause) = moved {
             let path = self.files.path().display();
             tracing::warn!(%path, %cause, "the WAL could not be merged into the database");
         }
+        self.reserve.refill();
     }
 
     pub(super) fn limit_size(&self, bytes: Option<u64>) -> Result<(), StoreError> {
@@ -166,12 +185,13 @@ impl Tables {
         if !self.in_place {
             self.files.check()?;
         }
-        let audit_time = self.audit_time;
-        let verdicts = self.transact(items, shards).map_err(|cause| {
-            self.runs.forget();
-            // Lists may have shown the backlog's entries already. The next attempt must give them the same times.
-            self.audit_time = audit_time;
-            self.roll_back();
+        self.was_too_large = false;
+        let mut verdicts = self.attempt(items, shards);
+        if verdicts.as_ref().is_err_and(is_disk_full) && self.empty_wal() {
+            verdicts = self.attempt(items, shards);
+            self.was_too_large = verdicts.as_ref().is_err_and(is_disk_full);
+        }
+        let verdicts = verdicts.map_err(|cause| {
             let path = self.files.path().display();
             match cause.sqlite_error_code() {
                 Some(ErrorCode::DiskFull) => StoreError::unavailable(format!(
@@ -192,6 +212,29 @@ impl Tables {
         outcome
     }
 
+    /// Commits the backlog and a group, or leaves all as it was.
+    fn attempt(&mut self, items: &[Item], shards: &mut Shards) -> rusqlite::Result<Vec<Verdict>> {
+        let (audit_time, before) = (self.audit_time, shards.clone());
+        self.transact(items, shards).inspect_err(|_| {
+            self.runs.forget();
+            // Lists may have shown the backlog's entries already. The next attempt must give them the same times.
+            self.audit_time = audit_time;
+            self.roll_back();
+            // Otherwise a batch that this attempt has refused would make the next one refuse those before it.
+            *shards = before;
+        })
+    }
+
+    /// Returns whether the next transaction has all room of the WAL.
+    fn empty_wal(&mut self) -> bool {
+        let is_empty = self
+            .conn
+            .busy_timeout(READS_END_WITHIN)
+            .and_then(|()| self.reserve.empty_wal(&self.conn));
+        let is_empty = self.conn.busy_timeout(BUSY_TIMEOUT).and(is_empty);
+        is_empty.inspect_err(|cause| tracing::debug!(%cause, "the WAL stays as it is")) == Ok(true)
+    }
+
     /// Carries out a group in one transaction. After an error, the transaction may still be open: see
     /// [`roll_back`](Self::roll_back).
     fn transact(&mut self, items: &[Item], shards: &mut Shards) -> rusqlite::Result<Vec<Verdict>> {
@@ -203,6 +246,7 @@ impl Tables {
         let verdicts = items.iter().map(|item| self.add(&mut group, item, shards));
         let verdicts = verdicts.collect::<rusqlite::Result<_>>()?;
         apply::write(&self.conn, &group)?;
+        self.reserve.cover(&self.conn, items)?;
         run(&self.conn, "COMMIT")?;
         self.backlog.committed();
         Ok(verdicts)

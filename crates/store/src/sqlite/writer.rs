@@ -4,6 +4,7 @@
 //! transaction. While the disk works, the next group collects by itself.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Instant;
 
@@ -11,6 +12,7 @@ use super::applier::Applier;
 use super::files::Files;
 use super::queue::{Gatherer, Request};
 use super::redo::Redo;
+use super::reserve::leads_to_room;
 use crate::error::StoreError;
 use crate::group::Shards;
 use crate::item::{Counters, Item, Reply};
@@ -20,6 +22,8 @@ pub(super) struct Writer {
     pub(super) shards: Shards,
     pub(super) redo: Redo,
     pub(super) applier: Applier,
+    /// Then commits bypass the redo log.
+    pub(super) is_room_scarce: Arc<AtomicBool>,
     pub(super) counters: Arc<Counters>,
     pub(super) gatherer: Gatherer,
 }
@@ -85,7 +89,7 @@ impl Writer {
         if items.is_empty() {
             return;
         }
-        if self.redo.append(&items, &self.shards) {
+        if !self.is_room_scarce.load(Ordering::Relaxed) && self.redo.append(&items, &self.shards) {
             self.redo.keep(self.counters.logged(items));
         } else {
             self.commit_to_tables(items);
@@ -113,13 +117,14 @@ impl Writer {
             drop(tables.end_use_of_redo());
         }
         self.redo.bypassed(&items, outcome.as_ref().err());
+        let blocks_deletions = tables.was_too_large && items.iter().any(leads_to_room);
         match outcome {
             Ok(verdicts) => {
                 self.counters.committed(items, verdicts);
                 tables.checkpoint();
             }
             // One of the items is the cause, or the damaged page that it needs. The others must not fail because of it.
-            Err(error) if error.is_about_content() && items.len() > 1 => {
+            Err(error) if (error.is_about_content() || blocks_deletions) && items.len() > 1 => {
                 drop(tables);
                 let rest = items.split_off(items.len() / 2);
                 self.commit_to_tables(items);
