@@ -22,6 +22,12 @@ impl NewFile {
     /// # Errors
     /// The name is in use, or the folder cannot be written.
     pub(crate) fn create(path: &Path, may_overwrite: bool) -> Result<Self, MoveError> {
+        if is_part_of_database(path) {
+            let path = path.display();
+            return Err(MoveError::Refused(format!(
+                "{path} belongs to a database; choose another name"
+            )));
+        }
         if let Ok(found) = fs::metadata(path) {
             let real = fs::canonicalize(path).map_err(MoveError::of_file(path))?;
             let problem = if !found.is_file() {
@@ -89,6 +95,14 @@ impl Drop for NewFile {
         // After `finish`, there is none.
         let _ = fs::remove_file(&self.partial);
     }
+}
+
+/// Whether a server uses this name beside its database. The file has the latest commits, or the next start deletes it.
+fn is_part_of_database(path: &Path) -> bool {
+    let name = path.to_string_lossy();
+    let suffixes = ["-wal", "-redo", "-shm", "-lock", "-journal", "-reserve"];
+    let mut databases = suffixes.into_iter().filter_map(|suffix| name.strip_suffix(suffix));
+    databases.any(|database| Path::new(database).is_file())
 }
 
 fn named(path: &Path, suffix: &str) -> PathBuf {
