@@ -1,10 +1,13 @@
 //! Scenarios with streams. Producers repeat appends and retry as new attempts, while readers follow on any node.
 //!
 //! - [`owner`]: what a stream belongs to. [`producer`]: appends. [`reader`]: reads, and compares with the appends.
+//! - [`operator`]: makes writing work run again. [`work`]: the calls for that.
 
+mod operator;
 mod owner;
 mod producer;
 mod reader;
+mod work;
 
 use std::sync::{Arc, Mutex};
 
@@ -52,6 +55,11 @@ impl Streams {
             address: owner.address(),
             acknowledged: Mutex::default(),
         });
+        if owner.has_work() && caller.percent(40) {
+            let entries = operator::play(&stream, &mut owner).await?;
+            lock(&self.ended).push((stream, Some(entries)));
+            return Some(());
+        }
         // The readers of an owner's stream may come before it.
         if !owner.exists() {
             stream.create().await?;

@@ -1,11 +1,11 @@
-//! The owners of streams. No worker serves them, so each is open until its scenario ends it.
+//! The owners of streams. Only its scenario serves an owner, so each is open until the scenario ends it.
 
 use client::parts;
 use proto::steadfast::api::v1::{DeleteStreamRequest, StreamAddress};
 use proto::steadfast::jobs::v1::operation::Kind as Operation;
 use proto::steadfast::jobs::v1::{Complete, Json, NewJob, Remove, Take};
 use proto::temporal::api::command::v1::ContinueAsNewWorkflowExecutionCommandAttributes;
-use proto::temporal::api::common::v1::ActivityType;
+use proto::temporal::api::common::v1::{ActivityType, RetryPolicy};
 use proto::temporal::api::enums::v1::WorkflowIdReusePolicy;
 use proto::temporal::api::workflowservice::v1::*;
 use tonic::Code;
@@ -15,17 +15,17 @@ use crate::scenarios::functions::Functions;
 use crate::scenarios::jobs::Session;
 use crate::scenarios::world::{Caller, Millis, NAMESPACE};
 
-const TASK_TIME: Millis = 2_000;
-const DAY: Millis = 86_400_000;
+pub(super) const TASK_TIME: Millis = 2_000;
+pub(super) const DAY: Millis = 86_400_000;
 
 /// Its id and its queue are the mark of its scenario.
 pub(super) struct Owner<'s> {
-    caller: &'s Caller,
-    mark: &'s str,
-    kind: Kind<'s>,
+    pub(super) caller: &'s Caller,
+    pub(super) mark: &'s str,
+    pub(super) kind: Kind<'s>,
 }
 
-enum Kind<'s> {
+pub(super) enum Kind<'s> {
     Workflow,
     Activity,
     Job(Session),
@@ -169,7 +169,7 @@ impl<'s> Owner<'s> {
         Some(true)
     }
 
-    async fn run_id(&self) -> Option<String> {
+    pub(super) async fn run_id(&self) -> Option<String> {
         let request = DescribeWorkflowExecutionRequest {
             namespace: NAMESPACE.to_owned(),
             execution: parts::execution(self.mark, ""),
@@ -197,6 +197,7 @@ async fn start_activity<'s>(caller: &Caller, mark: &str) -> Option<Kind<'s>> {
         activity_type: Some(ActivityType { name: String::from("Owner") }),
         task_queue: parts::queue(mark),
         start_to_close_timeout: parts::millis_of(TASK_TIME),
+        retry_policy: Some(quick_retries()),
         ..Default::default()
     };
     caller.must(mark, &request).await.map(|_| Kind::Activity)
@@ -209,6 +210,11 @@ async fn add_job<'s>(caller: &Caller, mark: &str) -> Option<Kind<'s>> {
         .must(mark, Operation::Add(NewJob { name, id, data: null(), ..NewJob::default() }))
         .await?;
     Some(Kind::Job(session))
+}
+
+pub(super) fn quick_retries() -> RetryPolicy {
+    let initial_interval = parts::millis_of(100);
+    RetryPolicy { initial_interval, backoff_coefficient: 1.0, ..Default::default() }
 }
 
 fn null() -> Option<Json> {
