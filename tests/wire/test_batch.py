@@ -321,6 +321,29 @@ def test_change_options_of_activities(w, job):
     assert w.pending_activity().activity_options.start_to_close_timeout.seconds == 7
 
 
+@pytest.mark.ours
+@pytest.mark.parametrize(("name", "condition"), [("steadfast-ui", ""), ("temporal-cli", " AND SteadfastProblem IS NULL")])
+def test_a_retry_interrupts_no_attempt(w, job, name, condition):
+    w.begin(*(c.activity(id_, retry_policy={"initial_interval": seconds(pause)}) for id_, pause in [("first", HOUR), ("second", 0.01), ("waits", HOUR)]))
+    tasks = {task.activity_id: task for task in [w.poll_activity() for _ in range(3)]}
+    for id_ in ("second", "waits"):
+        w.fail_activity(tasks[id_], application_failure())
+    running = [tasks["first"], w.poll_activity()]
+    job.start(
+        visibility_query=f"WorkflowId = '{w.id}'{condition}",
+        reset_activities_operation={"match_all": True},
+        metadata=[("client-name", name)],
+    )
+    assert job.finished().complete_operation_count == 1
+    retried = w.poll_activity()
+    assert (retried.activity_id, retried.attempt) == ("waits", 1)
+    for task in running:
+        with pytest.raises(grpc.RpcError, match="runs now"):
+            w.call("ResetActivityExecution", workflow_id=w.id, activity_id=task.activity_id, metadata=[("client-name", "steadfast-ui")])
+        assert not w.heartbeat(task).activity_reset
+        w.complete_activity(task)
+
+
 def test_reset_activities(w, job):
     w.begin(c.activity("a", type_=type_of(w), retry_policy={"initial_interval": seconds(HOUR)}))
     w.fail_activity(w.poll_activity(), application_failure("not now"))

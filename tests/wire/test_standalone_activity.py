@@ -733,6 +733,18 @@ def test_a_paused_activity_is_not_retried(job):
     job.complete(job.poll_task())
 
 
+@pytest.mark.ours
+def test_a_second_click_on_retry_interrupts_no_attempt(job):
+    job.start(retry_policy={"initial_interval": seconds(HOUR)})
+    job.fail(job.poll_task(), application_failure())
+    page = [("client-name", "steadfast-ui")]
+    operate(job, "ResetActivityExecution", metadata=page)
+    task = job.poll_task()
+    with refused("FAILED_PRECONDITION", "An attempt of this activity runs now."):
+        operate(job, "ResetActivityExecution", metadata=page)
+    assert not job.heartbeat(task, "x").activity_reset
+
+
 def test_reset(job):
     job.start(retry_policy={"initial_interval": seconds(HOUR)})
     job.fail(job.poll_task(), application_failure())

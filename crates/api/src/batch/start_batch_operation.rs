@@ -2,16 +2,19 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::{Kind, StartInput};
+use engine::search::search_attributes::{PROBLEM, STUCK};
 use engine::values::rejection::Rejection;
 use engine::workflows::batch::{self, Job, Progress};
 use node::visibility;
+use proto::temporal::api::workflowservice::v1::start_batch_operation_request::Operation;
 use store::{Column, Filter};
 
+use crate::activity::reset_activity;
 use crate::{Call, Frontend, WireError, api, validate};
 
 /// When this returns, the operation will be carried out, even if this process dies.
 pub(crate) async fn handle(
-    Call { frontend, mut request, namespace, .. }: Call<api::StartBatchOperationRequest>,
+    Call { frontend, mut request, namespace, metadata }: Call<api::StartBatchOperationRequest>,
 ) -> Result<api::StartBatchOperationResponse, WireError> {
     if !request.job_id.is_empty() {
         validate::workflow_id(&request.job_id, &frontend.limits)?;
@@ -23,7 +26,13 @@ pub(crate) async fn handle(
     // The next start counts this operation, so it must wait until this one is in the store.
     let _start = frontend.batch_starts.take(namespace.id).await;
     check_running(&frontend, &namespace, &request.job_id).await?;
-    let job = Job { request: Some(request), ..Job::default() };
+    // Whoever selects workflows by their problem does not mean the healthy activities beside it.
+    let only_retries = matches!(
+        &request.operation,
+        Some(Operation::ResetActivitiesOperation(reset)) if !reset.restore_original_options
+    ) && (reset_activity::only_retries(&metadata)
+        || [PROBLEM, STUCK].iter().any(|name| request.visibility_query.contains(name)));
+    let job = Job { request: Some(request), only_retries, ..Job::default() };
     let input = StartInput::BatchOperation(Box::new((job, Progress::default())));
     frontend.node.shards.start_execution(&namespace, input).await?;
     Ok(api::StartBatchOperationResponse {})

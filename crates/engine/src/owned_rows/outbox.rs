@@ -13,7 +13,7 @@ use super::key::{Key, number_at};
 use crate::machine::{Envelope, MessageAnswer};
 
 /// No further message is sent while so many are under way, or so many bytes. After a crash, all of them may come again, and a
-/// workflow that has continued as new only recognises its last 256.
+/// workflow that has continued as new twice may only recognise its last 256.
 const UNDER_WAY_MAX: (usize, usize) = if cfg!(test) { (4, 4 << 20) } else { (64, 4 << 20) };
 const AGAIN_AFTER_MS: i64 = 1000;
 /// The pause after a pass is also so many times as long as the pass.

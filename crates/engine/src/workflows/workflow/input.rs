@@ -62,6 +62,8 @@ pub enum Input {
     UnpauseActivity(Box<UnpauseActivityRequest>),
     /// ResetActivity and ResetActivityExecution.
     ResetActivity(Box<ResetActivityRequest>),
+    /// "Retry now": the same, but it interrupts no attempt.
+    RetryActivity(Box<ResetActivityRequest>),
     /// UpdateActivityOptions and UpdateActivityExecutionOptions.
     UpdateActivityOptions(Box<UpdateActivityOptionsRequest>),
     /// A handler's answer to a request to start a Nexus operation: the scheduled event, the attempt, the answer.

@@ -126,6 +126,7 @@ pub fn handle(
         Input::PauseActivity(request) => client::pause_activity::pause(&mut step, *request),
         Input::UnpauseActivity(request) => client::unpause_activity::unpause(&mut step, *request),
         Input::ResetActivity(request) => client::reset_activity::reset(&mut step, *request),
+        Input::RetryActivity(request) => client::reset_activity::retry(&mut step, &request),
         Input::UpdateActivityOptions(request) => {
             client::update_activity_options::update(&mut step, *request)
         }

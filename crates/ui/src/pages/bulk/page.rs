@@ -364,7 +364,7 @@ fn own_fields(typed: &Typed, action: Action) -> Markup {
             (typed.arguments(&[]))
         },
         Action::Retry => {
-            let help = "Leave it empty for all activities that are not completed.";
+            let help = "Leave it empty for all activities that wait for another attempt.";
             typed.text("activity", "Type of the activity", help)
         }
         Action::Reset => {

@@ -7,6 +7,7 @@ use proto::temporal::api::workflowservice::v1::reset_activity_request::Activity;
 
 use super::activity_selection::{Selection, go_on_at, offer_if_ready, select};
 use crate::machine::Reply;
+use crate::values::ids::EventId;
 use crate::values::rejection::Rejection;
 use crate::values::time::duration;
 use crate::workflows::workflow::record::{ActivityReset, ChangeKind};
@@ -16,13 +17,42 @@ pub(crate) fn reset(
     step: &mut Step<'_>,
     request: ResetActivityRequest,
 ) -> Result<Reply, Rejection> {
+    let ids = selected(step, &request)?;
+    reset_each(step, ids, &request);
+    Ok(Reply::Done)
+}
+
+/// Resets only what waits for another attempt. A reset would discard the work of an attempt that runs, and the next would repeat it.
+pub(crate) fn retry(
+    step: &mut Step<'_>,
+    request: &ResetActivityRequest,
+) -> Result<Reply, Rejection> {
+    let is_named = matches!(request.activity, Some(Activity::Id(_)));
+    let mut ids = selected(step, request)?;
+    ids.retain(|id| {
+        let activity = step.state.activities.get(id);
+        activity.is_some_and(|it| it.started.is_none() && (is_named || it.attempt > 1))
+    });
+    if is_named && ids.is_empty() {
+        return Err(Rejection::precondition(
+            "An attempt of this activity runs now. If it hangs, shorten its timeout.",
+        ));
+    }
+    reset_each(step, ids, request);
+    Ok(Reply::Done)
+}
+
+fn selected(step: &Step<'_>, request: &ResetActivityRequest) -> Result<Vec<EventId>, Rejection> {
     let selection = match &request.activity {
         Some(Activity::Type(name)) => Selection::Type(name),
         Some(Activity::Id(id)) => Selection::Id(id),
         Some(Activity::MatchAll(_)) => Selection::All,
         None => Selection::Id(""),
     };
-    let ids = select(step.state, &selection)?;
+    select(step.state, &selection)
+}
+
+fn reset_each(step: &mut Step<'_>, ids: Vec<EventId>, request: &ResetActivityRequest) {
     let jitter = duration(request.jitter.as_ref());
     for id in ids {
         let at = go_on_at(step, jitter);
@@ -35,5 +65,4 @@ pub(crate) fn reset(
         }));
         offer_if_ready(step, id);
     }
-    Ok(Reply::Done)
 }
