@@ -80,6 +80,27 @@ def test_no_server_starts_on_half_an_import(kind, exported, tmp_path, request):
         deployment.finish(server)
 
 
+@pytest.mark.parametrize("kind", ["sqlite", "postgres"])
+def test_no_server_starts_on_a_store_whose_work_has_moved(kind, exported, tmp_path, request):
+    deployment, shown, folder = exported
+    old, new, file = ["-f", tmp_path / "old.db"], ["-f", tmp_path / "new.db"], tmp_path / "app.export"
+    if kind == "postgres":
+        postgres = request.getfixturevalue("postgres")
+        old = ["--store", postgres.url(postgres.create_database())]
+    steadfast("import", folder / "app.export", *old)
+    for _ in range(2):
+        steadfast("export", "--move", "--overwrite", *old, file)
+    assert "has data already" in steadfast("import", file, *old, fails=True)
+    assert "has moved" in steadfast("import", "--accept-partial", *old, fails=True)
+    assert "would run twice" in refused_start(*old)
+    steadfast("import", file, *new)
+    steadfast("export", "--undo-move", *old)
+    assert "--overwrite" in steadfast("export", "--move", *old, file, fails=True)
+    for place in (new, old):
+        with serving(*place, "--audit") as server:
+            assert deployment.shown(server) == shown
+
+
 def test_bad_input_changes_nothing(exported, tmp_path):
     _, _, folder = exported
     whole, file, new = (folder / "app.export").read_bytes(), tmp_path / "bad", tmp_path / "new.db"

@@ -262,6 +262,25 @@ async def test_workflows_and_schedules_continue_here(temporal, tmp_path):
         assert await listed(await Client.connect(server.address, namespace="shop")) == before
 
 
+async def test_the_work_ends_there_and_goes_on_here(temporal, tmp_path):
+    theirs, place = await Client.connect(temporal, namespace="shop"), ["-f", tmp_path / "app.db"]
+    command = ["import", "--from-temporal", "--address", temporal, *place]
+    await fill(theirs)
+    running = await listed(theirs, "ExecutionStatus = 'Running'")
+    assert "can still run this work" in steadfast(*command)
+    assert await has_status(theirs.get_workflow_handle("order"), WorkflowExecutionStatus.RUNNING)
+    # The repeat must not copy what the first has done there.
+    for _ in range(2):
+        steadfast(*command, "--terminate-source")
+        for id_, _, _ in running:
+            assert await has_status(theirs.get_workflow_handle(id_), WorkflowExecutionStatus.TERMINATED)
+        assert (await theirs.get_schedule_handle("nightly").describe()).schedule.state.paused
+    with serving(*place) as server:
+        ours = await Client.connect(server.address, namespace="shop")
+        assert await listed(ours, "ExecutionStatus = 'Running'") == running
+        assert not (await ours.get_schedule_handle("nightly").describe()).schedule.state.paused
+
+
 async def has_status(handle, status):
     return (await handle.describe()).status == status
 

@@ -15,9 +15,10 @@ use super::counts::Counts;
 use super::error::MoveError;
 use super::format::{Writer, needs_raised_format};
 use super::new_file::NewFile;
-use super::notes::UNFINISHED;
+use super::notes::{MOVED, UNFINISHED};
 use super::place::Place;
 use super::progress::{Progress, Watched};
+use super::target::Target;
 
 /// How the keys of the notes and registry entries begin that only hold for one database: how far its runs have moved, how it grows, and
 /// which format it has.
@@ -30,6 +31,8 @@ pub struct Source<'a> {
     pub buckets: Option<Buckets>,
     /// Whether servers may use the store.
     pub is_live: bool,
+    /// Whether no server may use it afterwards.
+    pub moves: bool,
 }
 
 /// Exports to a file, or to the standard output.
@@ -49,14 +52,35 @@ pub async fn export(
     Ok(counts)
 }
 
+/// Keeps servers off a store because its work moves to another one, or admits them again.
+///
+/// # Errors
+/// There is no store, a server uses it, or its import has not finished.
+pub async fn set_moved(place: &Place, is_moved: bool) -> Result<(), MoveError> {
+    if !place.check_unused().await? {
+        return Err(MoveError::NoStore(place.to_string()));
+    }
+    Target::with(place, async |target| {
+        if target.store.meta_get(UNFINISHED).await?.is_some_and(|cause| cause != MOVED) {
+            return Err(MoveError::Unfinished(place.to_string()));
+        }
+        Ok(target.note(UNFINISHED, is_moved.then(|| MOVED.into())).await?)
+    })
+    .await
+}
+
 async fn write(
-    Source { place, buckets, is_live }: Source<'_>,
+    Source { place, buckets, is_live, moves }: Source<'_>,
     out: impl Write,
     progress: &dyn Progress,
 ) -> Result<Counts, MoveError> {
     // The import at the other end of a pipe should not begin in vain.
     if buckets.is_none() && place.in_buckets().await.is_ok_and(|found| found.used_packs > 0) {
         return Err(MoveError::NoColdStore(place.to_string()));
+    }
+    if moves {
+        // Before the first byte, so that there is no moment at which servers could start on both stores.
+        set_moved(place, true).await?;
     }
     progress.begin("Exporting", place.size());
     let is_raised = is_raised(place, is_live).await?;
@@ -121,6 +145,7 @@ struct Export<'a, W> {
 impl<W: Write> Export<'_, W> {
     fn take(&mut self, mut part: Part) -> Result<(), MoveError> {
         match &mut part {
+            Part::Note(key, cause) if *key == UNFINISHED && *cause == MOVED => return Ok(()),
             Part::Note(key, _) if *key == UNFINISHED => {
                 return Err(MoveError::Unfinished(self.place.to_string()));
             }

@@ -6,6 +6,8 @@ use store::{Store, StoreError};
 pub(crate) const UNFINISHED: &str = "import/unfinished";
 pub(crate) const OF_EXPORT: &str = "export";
 pub(crate) const OF_TEMPORAL: &str = "temporal";
+/// The value of that note in a store whose work has moved to another one. Older programs refuse such a store, too.
+pub(crate) const MOVED: &str = "moved";
 
 /// An import from Temporal also keeps a note with this prefix and the name of each namespace that it has not finished.
 pub(crate) const UNFINISHED_NAMESPACE: &str = "import/unfinished/";
@@ -18,12 +20,14 @@ pub(crate) const UNSERVED: &str = "import/unserved";
 /// # Errors
 /// The store cannot be read or written.
 pub async fn admit_server(store: &dyn Store) -> Result<Result<(), &'static str>, StoreError> {
-    if store.meta_get(UNFINISHED).await?.is_some() {
+    if let Some(cause) = store.meta_get(UNFINISHED).await? {
         // A node that does not leave its cluster would hold up the next import.
         store.close().await?;
-        return Ok(Err(
-            "the store has an import that has not finished; wait for `steadfast import`, or run it again",
-        ));
+        return Ok(Err(if cause == MOVED {
+            "the work of this store has moved to another one, and would run twice; start the server on the new store, or give that up and run `steadfast export --undo-move`"
+        } else {
+            "the store has an import that has not finished; wait for `steadfast import`, or run it again"
+        }));
     }
     if store.meta_get(UNSERVED).await?.is_some() {
         store.meta_put(vec![(UNSERVED.to_owned(), None)]).await?;

@@ -35,6 +35,11 @@ fn chosen(output: TextOrJson, json: &Json, text: String) -> String {
 
 async fn export(asked: &Export) -> Result<String, MoveError> {
     let (place, file) = (place(&asked.store, None)?, named(asked.file.as_deref()));
+    if asked.undo_move {
+        export::set_moved(&place, false).await?;
+        let json = object! { "store": place.to_string() };
+        return Ok(chosen(asked.output, &json, format!("Servers can now start on {place}.\n")));
+    }
     if file.is_none() && stdout().is_terminal() {
         return Err(refused("name a file for the export, or pipe it into `steadfast import`"));
     }
@@ -47,9 +52,12 @@ async fn export(asked: &Export) -> Result<String, MoveError> {
     let is_piped = file.is_none() && !Path::new("/dev/stdout").is_file();
     let bar = if is_piped { Bar::hidden() } else { Bar::new() };
     let buckets = asked.buckets.open().map_err(MoveError::Refused)?;
-    let source = export::Source { place: &place, buckets, is_live: asked.live };
+    let source = export::Source { place: &place, buckets, is_live: asked.live, moves: asked.moves };
     let counts = export::export(source, file, asked.overwrite, &bar).await?;
     bar.end();
+    if asked.moves {
+        remark(&format!("No server starts on {place} until `steadfast export --undo-move`.\n"));
+    }
     let archived = place.in_buckets().await.unwrap_or_default().archived_runs;
     remark(&summary::of_archives(archived));
     // That import may still fail, and a report from here would read like its success.
@@ -109,13 +117,19 @@ async fn import_from_temporal(
     let client = client.map_err(MoveError::Temporal)?;
     let source = Source::new(client, move |status| failure(&remote, status)).await?;
     let progress = |report: &Report| remark(&format!("{} ...\n", summary::totals(report)));
-    let reports = temporal::import(&source, &asked.namespaces, place, &progress).await?;
+    let reports =
+        temporal::import(&source, &asked.namespaces, place, asked.terminate_source, &progress)
+            .await?;
     let is_complete = reports.iter().all(|report| report.problems.is_empty());
     let mut text = format!("Imported from {} into {place}:\n", asked.remote.address);
     text.extend(reports.iter().map(summary::of_namespace));
     if !is_complete {
         text += "The import is not complete, so no server starts on this store. Solve the problems and run it again, or\n\
                  accept them with `steadfast import --accept-partial`.\n";
+    } else if asked.terminate_source {
+        text += "On the Temporal server, the copied workflows are terminated, and the schedules are paused.\n";
+    } else {
+        text += "The Temporal server can still run this work. To end it there, repeat the import with --terminate-source.\n";
     }
     let namespaces = Vec::from_iter(reports.iter().map(summary::json_of_namespace));
     let json =

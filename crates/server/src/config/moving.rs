@@ -15,7 +15,7 @@ pub(crate) enum Moving {
     /// If runs have moved to a cold store, it needs --cold-store, and writes their whole histories. It leaves out archives.
     #[command(after_help = "\
 Examples:
-  steadfast export -f steadfast.db | steadfast import --store postgres://steadfast@db.internal/app
+  steadfast export --move -f app.db | steadfast import --store postgres://steadfast@db.internal/app
   steadfast export --store postgres://steadfast@db.internal/app app.export")]
     Export(Export),
     /// Fill a new store from an export, or take namespaces over from a Temporal server.
@@ -61,6 +61,14 @@ pub(crate) struct Export {
     #[arg(long)]
     pub live: bool,
 
+    /// The work moves to another store: no server starts on this one any more.
+    #[arg(long = "move", conflicts_with = "live")]
+    pub moves: bool,
+
+    /// Export nothing, but let servers start again after --move. Stop those of the new store first.
+    #[arg(long, conflicts_with_all = ["file", "live", "moves"])]
+    pub undo_move: bool,
+
     /// Replace the file if it exists.
     #[arg(long)]
     pub overwrite: bool,
@@ -88,6 +96,10 @@ pub(crate) struct Import {
     /// Read from the Temporal server at --address. Stop its workers and clients first. You can repeat this.
     #[arg(long)]
     pub from_temporal: bool,
+
+    /// After a complete import, terminate the copied workflows on the Temporal server and pause its schedules, so that nothing runs twice.
+    #[arg(long, requires = "from_temporal")]
+    pub terminate_source: bool,
 
     /// A namespace to take over from Temporal. Can be repeated. Default: all.
     #[arg(short, long = "namespace", value_name = "NAME", value_delimiter = ',')]

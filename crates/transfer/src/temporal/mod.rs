@@ -1,11 +1,12 @@
 //! Takes namespaces over from a Temporal server, through its public API (docs/migrate/from-temporal.md#import-from-a-running-server).
 //!
-//! The import only reads there. That server goes on firing timers and schedules, so the import reads all open runs a second
+//! Until it ends the [`originals`], the import only reads there. That server goes on firing timers and schedules, so the import reads all open runs a second
 //! time, and replaces those that have changed. A later import does the same, unless a server has started here since.
 //!
 //! May use `client`, and the `target` of an import.
 
 mod namespace;
+mod originals;
 mod report;
 mod runs;
 mod schedules;
@@ -17,16 +18,17 @@ use uuid::Uuid;
 
 pub use self::report::Report;
 use self::runs::Runs;
+use self::source::Failure;
 pub use self::source::Source;
 use self::writer::Writer;
 use super::error::MoveError;
-use super::notes::{OF_TEMPORAL, UNFINISHED, UNFINISHED_NAMESPACE, UNSERVED};
+use super::notes::{MOVED, OF_TEMPORAL, UNFINISHED, UNFINISHED_NAMESPACE, UNSERVED};
 use super::place::Place;
 use super::target::Target;
 
 /// Imports these namespaces, or all if `names` is empty. `progress` gets the report of a namespace now and then.
 ///
-/// No server starts on the store afterwards if a report has problems.
+/// No server starts on the store afterwards if a report has problems. Otherwise `terminates_source` ends the work on the Temporal server.
 ///
 /// # Errors
 /// If the import has begun to write by then, no server starts on the store either.
@@ -34,6 +36,7 @@ pub async fn import(
     source: &Source,
     names: &[String],
     place: &Place,
+    terminates_source: bool,
     progress: &dyn Fn(&Report),
 ) -> Result<Vec<Report>, MoveError> {
     let wanted = namespace::read(source, names).await?;
@@ -46,7 +49,7 @@ pub async fn import(
         let unserved =
             unserved.unwrap_or_else(|| Bytes::copy_from_slice(Uuid::new_v4().as_bytes()));
         target.note(UNSERVED, Some(unserved.clone())).await?;
-        let mut reports = Vec::new();
+        let (mut reports, mut imported) = (Vec::new(), Vec::new());
         for (theirs, ours) in wanted.iter().zip(namespaces) {
             let source = source.of_namespace(&theirs.record.name);
             let key = format!("{UNFINISHED_NAMESPACE}{}", source.namespace);
@@ -64,6 +67,7 @@ pub async fn import(
                 target.note(&key, None).await?;
             }
             reports.push(report);
+            imported.push((source, writer));
         }
         for (key, _) in target.store.meta_scan(UNFINISHED_NAMESPACE).await? {
             let namespace = key[UNFINISHED_NAMESPACE.len()..].to_owned();
@@ -73,7 +77,11 @@ pub async fn import(
                 reports.push(report);
             }
         }
-        if reports.iter().all(|report| report.problems.is_empty()) {
+        let is_complete = |reports: &[Report]| reports.iter().all(|it| it.problems.is_empty());
+        if terminates_source && is_complete(&reports) {
+            originals::end(&imported, &mut reports).await.map_err(Failure::of_all)?;
+        }
+        if is_complete(&reports) {
             target.finish().await?;
         }
         Ok(reports)
@@ -99,9 +107,12 @@ pub async fn accept_partial(place: &Place) -> Result<bool, MoveError> {
 /// Whether an import from Temporal has not finished.
 ///
 /// # Errors
-/// The import of an export has not finished.
+/// The import of an export has not finished, or the store's work has moved.
 async fn is_unfinished(target: &Target, place: &Place) -> Result<bool, MoveError> {
     match target.store.meta_get(UNFINISHED).await? {
+        Some(cause) if cause == MOVED => {
+            Err(MoveError::Refused(format!("the work of {place} has moved; name the new store")))
+        }
         Some(origin) if origin != OF_TEMPORAL => Err(MoveError::Unfinished(place.to_string())),
         origin => Ok(origin.is_some()),
     }

@@ -15,6 +15,7 @@ use proto::temporal::api::enums::v1::{
     CallbackState, EventType, WorkflowExecutionStatus as Status,
 };
 use proto::temporal::api::history::v1::HistoryEvent;
+use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{
     DescribeWorkflowExecutionResponse as Description, ListWorkflowExecutionsRequest,
@@ -28,10 +29,13 @@ use super::writer::{Note, Writer};
 use crate::error::MoveError;
 
 /// How many runs are read at the same time. Each has its whole history in memory.
-const AT_ONCE: usize = 16;
+pub(super) const AT_ONCE: usize = 16;
 const PAGE_SIZE: i32 = 500;
 /// The Temporal server's clock, and its lists, are behind this machine's clock by less.
 const BEHIND_MAX: Duration = Duration::from_secs(60);
+
+/// Who changes something on the Temporal server.
+pub(super) const IDENTITY: &str = "steadfast import";
 
 /// Follows the problem of a run or a schedule that an earlier import has written.
 pub(super) const OLDER_COPY: &str = "an older copy is here, and would go on from its earlier state";
@@ -330,6 +334,9 @@ impl Taker<'_> {
             }
             return Ok(Outcome::Gone(Some(key.run_id)));
         };
+        if is_ended_by_import(&events) {
+            return Ok(Outcome::Known);
+        }
         let was_used = match known {
             Some((length, _)) => is_used_after(&events, length),
             None => info(&description).is_some_and(|info| is_started_by_client(info, self.began)),
@@ -397,13 +404,7 @@ impl Taker<'_> {
         run: &WorkflowExecution,
         note: &Note,
     ) -> Result<(), Failure> {
-        let description = self.source.describe(run).await?;
-        let length = description.as_ref().and_then(info).map_or(0, |info| info.history_length);
-        if length <= note.history_length {
-            return Ok(());
-        }
-        let events = self.source.history(run, usize::try_from(length).unwrap_or(0)).await?;
-        if is_used_after(&events.unwrap_or_default(), note.history_length) {
+        if is_used_since(self.source, run, note).await? {
             let text = "it went on there, but a server has started here with an older copy";
             return Err(Failure::OfOne(text.to_owned()));
         }
@@ -473,7 +474,7 @@ fn parse(run_id: &str) -> Result<Uuid, Failure> {
 }
 
 /// The schedule that has started a run.
-fn schedule_id(info: &WorkflowExecutionInfo) -> Option<Value> {
+pub(super) fn schedule_id(info: &WorkflowExecutionInfo) -> Option<Value> {
     let payload = info.search_attributes.as_ref()?.indexed_fields.get("TemporalScheduledById")?;
     search_attributes::decode(payload, SearchAttributeType::Keyword).ok()?
 }
@@ -484,6 +485,29 @@ fn is_started_by_client(info: &WorkflowExecutionInfo, time: Timestamp) -> bool {
         && info.parent_execution.is_none()
         && schedule_id(info).is_none()
         && info.execution.as_ref().is_some_and(|run| run.run_id == info.first_run_id)
+}
+
+/// Whether a worker or a client has changed a run there since it was imported.
+pub(super) async fn is_used_since(
+    source: &Source,
+    run: &WorkflowExecution,
+    note: &Note,
+) -> Result<bool, Failure> {
+    let description = source.describe(run).await?;
+    let length = description.as_ref().and_then(info).map_or(0, |info| info.history_length);
+    if length <= note.history_length {
+        return Ok(false);
+    }
+    let events = source.history(run, usize::try_from(length).unwrap_or(0)).await?;
+    Ok(is_used_after(&events.unwrap_or_default(), note.history_length))
+}
+
+/// Whether an import has terminated this run. Its work goes on here, and its id must stay free for that.
+fn is_ended_by_import(events: &[HistoryEvent]) -> bool {
+    matches!(
+        events.last().and_then(|event| event.attributes.as_ref()),
+        Some(Attributes::WorkflowExecutionTerminatedEventAttributes(it)) if it.identity == IDENTITY
+    )
 }
 
 /// Whether a worker or a client has caused an event behind the first `length`.

@@ -168,17 +168,36 @@ impl<'a> Writer<'a> {
         Ok(found.map(|bytes| Note::decode(bytes).unwrap_or_default()))
     }
 
-    /// The notes of all executions that an import may replace, with their names.
-    pub(super) async fn unserved_notes(
-        &self,
-        kind: Kind,
-    ) -> Result<Vec<(String, Note)>, StoreError> {
+    /// The notes of all executions of a kind, with their names.
+    pub(super) async fn notes(&self, kind: Kind) -> Result<Vec<(String, Note)>, StoreError> {
         let prefix = self.note_key(kind, "");
         let notes = self.target.store.meta_scan(&prefix).await?.into_iter();
         let notes = notes.filter_map(|(key, bytes)| {
             Some((key.strip_prefix(&prefix)?.to_owned(), Note::decode(bytes).ok()?))
         });
-        Ok(notes.filter(|(_, note)| !self.is_served(note)).collect())
+        Ok(notes.collect())
+    }
+
+    /// The notes of those that an import may replace.
+    pub(super) async fn unserved_notes(
+        &self,
+        kind: Kind,
+    ) -> Result<Vec<(String, Note)>, StoreError> {
+        Ok(self.notes(kind).await?.into_iter().filter(|(_, note)| !self.is_served(note)).collect())
+    }
+
+    /// From now on, no import replaces the executions of this namespace, as if a server had started.
+    pub(super) async fn mark_served(&self) -> Result<(), StoreError> {
+        let chains = self.target.store.meta_scan(&self.chain_key("")).await?;
+        let mut marked =
+            Vec::from_iter(chains.into_iter().map(|(key, _)| (key, Some(Bytes::new()))));
+        for kind in [Kind::Workflow, Kind::Schedule] {
+            for (name, note) in self.unserved_notes(kind).await? {
+                let note = Note { unserved: Bytes::new(), ..note };
+                marked.push((self.note_key(kind, &name), Some(note.encode_to_vec().into())));
+            }
+        }
+        self.target.store.meta_put(marked).await
     }
 
     /// Whether a server has started since the execution was imported. Then it belongs to that server.
