@@ -75,3 +75,11 @@ def test_the_feed_of_the_audit_log_gets_an_entry_that_appears_late(tmp_path, pos
         late = "SELECT time - 60000000000, 1, namespace, refusal, 'late', action, subject, rest FROM steadfast.audit"
         postgres.sql(f"INSERT INTO steadfast.audit {late}", name)
         assert fed() == fed() == ["anonymous", "late"]
+        # As after a run that was killed.
+        file = tmp_path / "audit.jsonl"
+        file.write_bytes(file.read_bytes()[:-9])
+        assert fed() == ["anonymous", "late"]
+        file.write_text("my notes")
+        with pytest.raises(subprocess.CalledProcessError):
+            fed()
+        assert file.read_text() == "my notes"

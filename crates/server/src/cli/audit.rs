@@ -1,5 +1,7 @@
 //! `steadfast audit`: lists and exports the audit log. It prints page by page, so a log of any size fits.
 
+mod feed;
+
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use proto::steadfast::api::v1::{AuditEntry, AuditOutcome, ListAuditEntriesRequest};
@@ -19,6 +21,9 @@ const TEXT_LIMIT: usize = 100;
 pub(super) async fn audit(asked: &Audit, look: Look) -> Result<(), String> {
     let server = Server::connect(&asked.remote).await?.listing(asked.namespace.as_deref());
     let mut request = request(asked);
+    if let Some(path) = &asked.append {
+        return feed::append(&server, request, asked.since, path).await;
+    }
     let is_text = asked.output == Output::Text;
     let limit = asked.limit.or(is_text.then_some(TEXT_LIMIT)).filter(|limit| *limit > 0);
     let mut printer = Printer { output: asked.output, look, zone: TimeZone::system(), count: 0 };

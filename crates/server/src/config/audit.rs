@@ -1,5 +1,6 @@
 //! The flags of the audit log: those of the server, and those of `steadfast audit`.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use access::{ANONYMOUS, FIRST_ADMIN_AUTHOR, NEXUS_HANDLER};
@@ -62,9 +63,6 @@ pub(crate) struct Audit {
     pub outcome: Option<Outcome>,
 
     /// From this time on: a span before now (2h, 7d), a local time (2026-03-17, 2026-03-17T04:00), or RFC 3339.
-    ///
-    /// In a cluster, an entry may appear after a later one. To follow the log, ask from an hour before the last entry that you
-    /// have, and drop the repeats.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub since: Option<Timestamp>,
 
@@ -79,6 +77,10 @@ pub(crate) struct Audit {
     /// The most entries to print; 0 means all. Default: 100 as text, otherwise all.
     #[arg(long, value_name = "COUNT")]
     pub limit: Option<usize>,
+
+    /// Add the entries that this file lacks, as JSON lines. Repeat it to feed another system.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["limit", "output"])]
+    pub append: Option<PathBuf>,
 
     /// How to print the entries.
     #[arg(short, long, value_enum, default_value = "text")]
