@@ -2,7 +2,7 @@
 'use strict';
 const { parseArgs } = require('node:util');
 const { connect } = require('./copy/connect');
-const { move } = require('./copy/move');
+const { move, undo } = require('./copy/move');
 const { steadfast } = require('./index');
 
 const USAGE = `Pauses the queues of BullMQ and Bull in Redis, and copies their jobs and schedulers to Steadfast.
@@ -15,6 +15,8 @@ Usage: steadfast-bullmq-copy --redis redis://HOST:6379 [--url http://HOST:7243] 
   --finished        Also copy completed and failed jobs.
   --wait SECONDS    Wait at most so long for the jobs that old workers run (default: until they end).
   --again           Copy queues anew that an earlier run has copied to another server.
+  --undo            Copy nothing, but let the jobs run in Redis again. Only before the new program has started.
+  --force           With --undo: do not ask Steadfast, because that server is gone.
 
 Without a QUEUE, it copies all queues. STEADFAST_API_KEY has the key, if the server needs one.
 It exits with 1 if any work stays in Redis, or an old program has changed a copied job there.
@@ -24,7 +26,7 @@ const GO_ON = 'Queues that it has paused in Redis must stay paused. Run the comm
 
 function readArguments() {
   const strings = ['redis', 'url', 'namespace', 'wait'].map((name) => [name, { type: 'string' }]);
-  const flags = ['dry-run', 'finished', 'again'].map((name) => [name, { type: 'boolean' }]);
+  const flags = ['dry-run', 'finished', 'again', 'undo', 'force'].map((name) => [name, { type: 'boolean' }]);
   const options = { ...Object.fromEntries([...strings, ...flags]), prefix: { type: 'string', multiple: true }, help: { type: 'boolean', short: 'h' } };
   return parseArgs({ options, allowPositionals: true });
 }
@@ -42,6 +44,7 @@ async function main() {
   if (values.help) return console.log(USAGE);
   if (!values.redis) throw new Error(`--redis is missing\n\n${USAGE}`);
   if (!(wait.trim() && Number(wait) >= 0)) throw new Error(`--wait must be a number of seconds, but is ${wait}`);
+  if (values.undo && dryRun) throw new Error('--undo has no --dry-run');
   const backend = steadfast({ url, namespace, timeoutMs: 5000 });
   const redis = await connect(values.redis.trim());
   let hasPaused = false;
@@ -53,6 +56,10 @@ async function main() {
   }
   try {
     const options = { redis, backend, prefix, finished, again, dryRun, waitMs: wait * 1000, report: console.log, onPause: () => (hasPaused = true) };
+    if (values.undo) {
+      const names = await undo({ ...options, force: values.force }, positionals);
+      return console.log(names.length > 0 ? `Now resume these queues in Redis, and upsert their schedulers: ${names.join(', ')}` : 'There is nothing to undo.');
+    }
     const findings = await move(options, positionals);
     for (const problem of findings.problems) console.error(problem);
     (findings.problems.length > 0 ? console.error : console.log)(summaryOf(findings, dryRun));

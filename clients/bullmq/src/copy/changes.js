@@ -4,6 +4,7 @@
 // A removal, a new time and a retry show in a job's state, also in Bull, which has no events. An add that Redis has dropped,
 // because a copied job has its id, only shows in the events. If some of these are missing, the queue's counter of adds tells
 // whether there may have been one.
+const { createHash } = require('node:crypto');
 const { hasEnded } = require('./redis-queue');
 const { dueAtOf, valueOf } = require('./translate');
 
@@ -19,15 +20,20 @@ const MESSAGES = {
   duplicated: (key) => `Redis has dropped a new job with the id of the copied job ${key}; add it on Steadfast, if it must run`,
   removed: (key) => `${key} was removed in Redis after it was copied; remove it on Steadfast, too, or replace it there if it was added again`,
   delayed: (key) => `${key} got another time in Redis after it was copied; change it on Steadfast, too`,
+  changed: (key) => `${key} got other data or another priority in Redis after it was copied; change it on Steadfast, too`,
+  ran: (key) => `${key} has run in Redis after it was copied; remove it on Steadfast, unless it has run there, too`,
   retried: (key) => `${key} was retried in Redis after it was copied; retry it on Steadfast, too`,
   unknown: (key) => `Redis may have dropped new jobs with the ids of copied jobs, and ${key} does not tell which; check what the old producers have added`,
 };
 
 /**
- * What the copy remembers of a job's state: `ended`, `pending`, or the time for which it is delayed.
+ * What the copy remembers of a job: `ended`, `pending` or the time for which it is delayed, and a digest of its priority and data.
  * @param {Stored} job
  */
-const stateOf = (job) => (hasEnded(job) ? 'ended' : job.state === 'delayed' ? String(dueAtOf(job)) : 'pending');
+function stateOf(job) {
+  const digest = createHash('sha256').update(`${Number(job.fields.priority ?? 0)} ${job.fields.data}`).digest('hex').slice(0, 16);
+  return `${hasEnded(job) ? 'ended' : job.state === 'delayed' ? dueAtOf(job) : 'pending'} ${digest}`;
+}
 
 /**
  * @param {string} before
@@ -37,7 +43,8 @@ function changeOf(before, now) {
   if (before === now) return undefined;
   if (before === 'ended') return now && 'retried';
   if (now === undefined) return 'removed';
-  if (now === 'pending' || now === 'ended') return Number(before) > Date.now() + SKEW_MS ? 'delayed' : undefined;
+  if (now === 'ended') return 'ran';
+  if (now === 'pending') return Number(before) > Date.now() + SKEW_MS ? 'delayed' : undefined;
   return 'delayed';
 }
 
@@ -93,10 +100,12 @@ class Changes {
         this.#hasOwnIds ||= jobs.some((job) => !hasEnded(job) && valueOf(job.fields.opts)?.jobId);
       }
       for (const [id, entry] of entries) {
-        const [[event, before], now] = [entry.split(' '), states.get(id)];
-        const change = changeOf(before, now);
-        if (!change) continue;
-        this.#found.add(`${change} ${id}`);
+        const now = states.get(id);
+        // Earlier versions of the command have kept no digest.
+        const [[event, before, oldDigest], [state, digest]] = [entry.split(' '), now?.split(' ') ?? []];
+        const changes = [changeOf(before, state), oldDigest && digest && oldDigest !== digest && 'changed'].filter(Boolean);
+        if (changes.length === 0) continue;
+        for (const change of changes) this.#found.add(`${change} ${id}`);
         this.#entries.push([id, now ? `${event} ${now}` : '']);
       }
     }

@@ -2,7 +2,7 @@
 // One run of the copy, over all its queues (docs/migrate/from-bullmq.md).
 const { Findings } = require('./findings');
 const { Flows } = require('./flows');
-const { QueueMove } = require('./queue-move');
+const { LABEL, QueueMove } = require('./queue-move');
 const { Source } = require('./source');
 const { Target } = require('./target');
 const { awaitWorkers } = require('./workers');
@@ -94,4 +94,28 @@ function progressOf({ counts }, report) {
   };
 }
 
-module.exports = { move };
+/**
+ * Gives the copied jobs back to Redis, and returns the names of their queues. It changes nothing while Steadfast has one of these,
+ * unless `force` is set.
+ * @param {Options & {force?: boolean}} options
+ * @param {string[]} names
+ */
+async function undo({ redis, backend, prefix = 'bull', force }, names) {
+  // A queue has this field from its pause until it is given back.
+  const queues = (await new Source(redis).choose([prefix].flat(), names)).queues.filter(({ record }) => record.concurrency !== undefined);
+  const target = new Target(backend);
+  try {
+    for (const { name, move, record } of queues.filter(({ record }) => record.target && !force)) {
+      if (record.target !== target.address) throw new Error(`${name} was copied to ${record.target}; name that with --url and --namespace`);
+      const labels = (await target.call(name, 'describe')).settings?.labels ?? {};
+      const advice = 'Only if it has neither run nor got a job since the copy, obliterate it there; otherwise going back repeats or loses that work.';
+      if (LABEL + move in labels) throw new Error(`Steadfast still has the queue ${name}, so its jobs would run on both sides. ${advice}`);
+    }
+  } finally {
+    await target.close();
+  }
+  for (const queue of queues) await queue.undo();
+  return queues.map(({ name }) => name);
+}
+
+module.exports = { move, undo };

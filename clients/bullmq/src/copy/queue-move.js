@@ -9,6 +9,7 @@ const { Ids } = require('./ids');
 const { Outbox } = require('./outbox');
 const { hasEnded } = require('./redis-queue');
 const { Schedulers } = require('./schedulers');
+const { PARKED } = require('./scripts');
 const { isRefusal } = require('./target');
 
 /** @typedef {import('./redis-queue').Stored} Stored */
@@ -52,7 +53,7 @@ class QueueMove {
       queue.beginNewMove();
     }
     queue.hasOtherSource = moves.some((label) => label !== LABEL + queue.move);
-    if (queue.record.target && !(await queue.isPaused())) findings.note(queue, 'it was resumed in Redis after an earlier run, so jobs may have run on both sides');
+    if (queue.record.target && !(await queue.isPaused())) findings.note(queue, 'it was resumed in Redis after an earlier run');
     if (await queue.has('groups')) findings.problem(`what the groups of ${queue.qualified} have`, 'the command cannot read the groups of BullMQ Pro');
   }
 
@@ -83,6 +84,7 @@ class QueueMove {
       const jobs = page.filter((job) => this.#isPlain(job) || !queue.seen.add(job.id));
       hasFound ||= jobs.length > 0;
       await this.#copyJobs([...jobs, ...(await this.#keptBy(page))]);
+      if (!this.context.isDry) await queue.park(page);
       this.context.progress();
     }
     await this.schedulers.move();
@@ -183,6 +185,7 @@ class QueueMove {
     const [completed, failed] = await Promise.all(['completed', 'failed'].map((state) => queue.redis.zcard(queue.key(state))));
     if (completed + failed > 0 && !withFinished) findings.note(queue, `${completed} completed and ${failed} failed jobs stay in Redis; --finished copies them`);
     if (isDry) return;
+    if (await queue.has(PARKED)) findings.note(queue, 'Bull no longer lists or cleans its copied jobs that wait; withdraw them on Steadfast');
     await this.#copyThrottles();
     await this.outbox.close();
     if (!(await queue.isPaused())) throw new Error(`somebody has resumed ${queue.qualified}, so its copied jobs may run on both sides`);
@@ -207,4 +210,4 @@ class QueueMove {
   }
 }
 
-module.exports = { QueueMove };
+module.exports = { LABEL, QueueMove };

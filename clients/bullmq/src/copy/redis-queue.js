@@ -4,10 +4,10 @@ const { randomBytes } = require('node:crypto');
 const { queueOf } = require('../convert');
 const scripts = require('./scripts');
 
-const { COPIED, MISSED, RECORD_KEY, WATCHED } = scripts;
+const { COPIED, MISSED, PARKED, RECORD_KEY, WATCHED } = scripts;
 const PAGE = 500;
 /** Jobs leave these from the right. An active job goes first: if it is copied, its worker has died. */
-const LISTS = ['active', 'paused', 'wait'];
+const LISTS = [PARKED, 'active', 'paused', 'wait'];
 const SORTED_SETS = ['prioritized', 'delayed', 'waiting-children'];
 const FINISHED = ['completed', 'failed'];
 
@@ -89,6 +89,7 @@ class RedisQueue {
     // BullMQ writes an event for each job.
     this.library = hasJobs && !hasEvents ? 'Bull' : /^bullmq:6\./.test(this.meta.version ?? '') ? 'BullMQ 6' : 'BullMQ 5';
     this.hasPrioritiesFirst = this.library === 'Bull' && hasPriorities;
+    if (this.meta.concurrency === '0') this.meta.concurrency = this.record.concurrency;
     this.move = this.record.move ?? this.move;
     this.record.wasPaused ??= String((await this.isPaused()) && !(await this.redis.exists(`${this.prefix}:${COPIED}`)));
     return this;
@@ -128,6 +129,21 @@ class RedisQueue {
     this.record[field] = value;
   }
 
+  /**
+   * Bull has no global concurrency, so its copied jobs must leave the places from which workers get them.
+   * @param {Stored[]} jobs
+   */
+  async park(jobs) {
+    const ids = jobs.filter((job) => job.state !== 'active' && !hasEnded(job)).map(({ id }) => id);
+    if (this.library === 'Bull') await this.#eval(scripts.PARK, [], [this.run, ...ids]);
+  }
+
+  /** Leaves it paused, and lets its copied jobs run after a resume. */
+  async undo() {
+    await this.pause();
+    await this.#eval(scripts.UNDO, [], [this.run]);
+  }
+
   /** Fails if another run has taken over. */
   checkOwner() {
     return this.remember('owner', this.run);
@@ -147,7 +163,8 @@ class RedisQueue {
       if (error) throw error;
       return /** @type {string[]} */ (reply);
     });
-    [this.#ids, this.#places] = [states.flatMap((ids, index) => (index < LISTS.length ? ids.reverse() : ids)), undefined];
+    // A new job can have the id of a parked one that was removed.
+    [this.#ids, this.#places] = [[...new Set(states.flatMap((ids, index) => (index < LISTS.length ? ids.reverse() : ids)))], undefined];
     const times = new Map(repeats.flatMap((key, index) => (index % 2 === 0 ? [[key, Number(repeats[index + 1])]] : [])));
     return { ids: this.#ids, times };
   }

@@ -7,17 +7,23 @@ const COPIED = 'copied-to-steadfast';
 const HOME = `${COPIED}:from`;
 /** The end of the key of the hash with what the runs on a queue must remember. */
 const RECORD_KEY = 'steadfast-move';
-/** That of the hash which has, by the id of each copied job, the queue's last event and the job's state when it was copied. */
+/** That of the hash which has, by the id of each copied job, the queue's last event and the job's state and digest when it was copied. */
 const WATCHED = `${RECORD_KEY}:watched`;
 /** That of the set with the changes of copied jobs that Steadfast has missed (changes.js). */
 const MISSED = `${RECORD_KEY}:missed`;
+/** That of the list with the copied jobs of Bull that wait. No worker looks there. */
+const PARKED = `${RECORD_KEY}:parked`;
+/** The field of a parked job's hash with its place: `wait`, or its score among the delayed jobs. */
+const PLACE = `${COPIED}:place`;
+/** A parked job that is delayed has this score, whose time never comes. So old programs still find it. */
+const NEVER = '1e18';
 
 /** A queue's last event, and its surplus: by how many its adds exceed its jobs that have not ended. An add that Redis drops raises it. */
 const POSITION = `
 local function position(queue)
   local last = redis.call('XREVRANGE', queue .. 'events', '+', '-', 'COUNT', 1)[1]
   local surplus = tonumber(redis.call('GET', queue .. 'id')) or 0
-  for _, list in ipairs({ 'wait', 'paused', 'active' }) do surplus = surplus - redis.call('LLEN', queue .. list) end
+  for _, list in ipairs({ 'wait', 'paused', 'active', '${PARKED}' }) do surplus = surplus - redis.call('LLEN', queue .. list) end
   for _, set in ipairs({ 'prioritized', 'delayed', 'waiting-children' }) do surplus = surplus - redis.call('ZCARD', queue .. set) end
   return { event = last and last[1] or '0-0', surplus = surplus }
 end`;
@@ -57,6 +63,7 @@ for at = 3, #ARGV do
       job.score = redis.call('ZSCORE', queue .. state, id) or nil
       if job.score then job.state = state break end
     end
+    if tonumber(job.score) == ${NEVER} then job.score = fields['${PLACE}'] end
     if redis.call('EXISTS', key .. ':lock') == 1 and redis.call('LPOS', queue .. 'active', id) then job.state = 'active' end
     local logs = redis.call('LRANGE', key .. ':logs', 0, -1)
     for _, line in ipairs(logs) do size = size + #line end
@@ -71,11 +78,50 @@ for at = 3, #ARGV do
 end
 return cjson.encode(jobs)`;
 
+/** Keeps a resumed queue of Bull from running those of the jobs ARGV[3..] that are copied. */
+const PARK = `${AS_OWNER}
+local queue = ARGV[1]
+local function park(id)
+  local score = redis.call('ZSCORE', queue .. 'delayed', id)
+  if score then
+    if redis.call('ZADD', queue .. 'delayed', 'CH', '${NEVER}', id) == 1 then redis.call('HSET', queue .. id, '${PLACE}', score) end
+  elseif redis.call('LREM', queue .. 'active', -1, id) == 1 or redis.call('LREM', queue .. 'paused', -1, id) == 1 then
+    redis.call('LPUSH', queue .. '${PARKED}', id)
+    redis.call('HSET', queue .. id, '${PLACE}', 'wait')
+  end
+end
+for at = 3, #ARGV do
+  local mark, place = unpack(redis.call('HMGET', queue .. ARGV[at], '${COPIED}', '${PLACE}'))
+  if mark and place ~= 'wait' then park(ARGV[at]) end
+end`;
+
+/** Puts the parked jobs back into a paused queue, except those that were removed meanwhile. */
+const UNPARK = `
+local function unpark(queue)
+  for _, id in ipairs(redis.call('ZRANGEBYSCORE', queue .. 'delayed', '${NEVER}', '${NEVER}')) do
+    redis.call('ZADD', queue .. 'delayed', redis.call('HGET', queue .. id, '${PLACE}') or '${NEVER}', id)
+    redis.call('HDEL', queue .. id, '${PLACE}')
+  end
+  for _, id in ipairs(redis.call('LRANGE', queue .. '${PARKED}', 0, -1)) do
+    if redis.call('HDEL', queue .. id, '${PLACE}') == 1 then redis.call('RPUSH', queue .. 'paused', id) end
+  end
+  redis.call('DEL', queue .. '${PARKED}')
+end`;
+
+/** Lets the workers of a paused queue get its copied jobs again, once it is resumed. */
+const UNDO = `${AS_OWNER}${UNPARK}
+local meta, concurrency = ARGV[1] .. 'meta', redis.call('HGET', KEYS[1], 'concurrency') or ''
+if concurrency == '' then redis.call('HDEL', meta, 'concurrency') else redis.call('HSET', meta, 'concurrency', concurrency) end
+redis.call('HDEL', KEYS[1], 'concurrency')
+unpark(ARGV[1])`;
+
 /**
  * Makes the run ARGV[2] the owner, and pauses the queue as its own library would. ARGV[3] is that library, and ARGV[4] the id of the
  * move. ARGV[5] says whether the queue was paused before. ARGV[6] is the move that the run has found. KEYS[2] is the outbox.
+ *
+ * With a global concurrency of 0, BullMQ's workers get no job even if somebody resumes the queue.
  */
-const PAUSE = `
+const PAUSE = `${UNPARK}
 local queue, library = ARGV[1], ARGV[3]
 if (redis.call('HGET', KEYS[1], 'move') or '') ~= ARGV[6] then return redis.error_reply('ERR another run of this command has taken over') end
 if ARGV[4] ~= ARGV[6] then
@@ -85,6 +131,10 @@ end
 redis.call('HSET', KEYS[1], 'owner', ARGV[2], 'move', ARGV[4], 'library', library)
 redis.call('HSETNX', KEYS[1], 'wasPaused', ARGV[5])
 if library ~= 'BullMQ 6' and redis.call('EXISTS', queue .. 'wait') == 1 then redis.call('RENAMENX', queue .. 'wait', queue .. 'paused') end
+if ARGV[4] ~= ARGV[6] then unpark(queue) end
+local concurrency = redis.call('HGET', queue .. 'meta', 'concurrency') or ''
+redis.call(concurrency == '0' and 'HSETNX' or 'HSET', KEYS[1], 'concurrency', concurrency)
+redis.call('HSET', queue .. 'meta', 'concurrency', 0)
 local isNews = redis.call('HSETNX', queue .. 'meta', 'paused', 1) == 1
 if library == 'Bull' then
   redis.call('SET', queue .. 'meta-paused', 1)
@@ -159,4 +209,4 @@ if redis.call('DEL', queue .. id, queue .. id .. ':logs') > 0 and redis.call('HE
   redis.call('HINCRBY', KEYS[1], 'surplus', 1)
 end`;
 
-module.exports = { COPIED, DEQUEUE, ENQUEUE, HAND_OVER, MISSED, PAUSE, READ, RECORD, RECORD_KEY, SETTLE, SURVEY, WATCHED };
+module.exports = { COPIED, DEQUEUE, ENQUEUE, HAND_OVER, MISSED, PARK, PARKED, PAUSE, READ, RECORD, RECORD_KEY, SETTLE, SURVEY, UNDO, WATCHED };

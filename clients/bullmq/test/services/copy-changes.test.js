@@ -103,3 +103,54 @@ test('a job that `keepLastIfActive` has kept follows a job that an earlier run h
   await redis.rename('hidden', old.toKey('dn:x'));
   assert.deepEqual([(await copy()).problems, await names(queue)], [[], ['dead', 'kept']]);
 });
+
+for (const version of ['v6', 'v5']) {
+  test(`${version}: a resumed queue runs no copied job, until the move is undone`, async (t) => {
+    const { queue, copy, command, [version]: library } = await both(t);
+    const [old, worker] = [library.queue(), library.worker()];
+    await Promise.all([old.add('copied', {}), old.setGlobalConcurrency(3)]);
+    await copy();
+    await old.resume();
+    assert.equal(await worker.getNextJob('token', { block: false }), undefined);
+    assert.match((await command('--undo')).said, /would run on both sides/);
+    await queue.obliterate();
+    await copy({ again: true });
+    assert.equal(await queue.getGlobalConcurrency(), 3);
+    await queue.obliterate();
+    assert.equal((await command('--undo')).code, 0);
+    await old.resume();
+    assert.match((await command('--undo')).said, /nothing to undo/);
+    assert.deepEqual([(await finish(worker)).name, await old.getGlobalConcurrency()], ['copied', 3]);
+  });
+}
+
+test('a resumed queue of Bull runs only new jobs, until the move is undone', async (t) => {
+  const { queue, redis, bull, copy, command } = await both(t);
+  const old = bull();
+  await old.addBulk([...Array.from({ length: 600 }, () => ({ data: {} })), { data: {}, opts: { delay: 1e8 } }]);
+  const places = () => Promise.all([redis.lrange(old.toKey('wait'), 0, -1), redis.zrange(old.toKey('delayed'), 0, -1, 'WITHSCORES')]);
+  const before = await places();
+  await copy();
+  await old.resume();
+  await old.add('new', {});
+  const job = await old.getNextJob();
+  await job.moveToCompleted(1, true, true);
+  const [waiting, [, score]] = await places();
+  assert.deepEqual([job.name, waiting, Number(score), (await old.getDelayed()).length, (await copy()).problems], ['new', [], 1e18, 1, []]);
+  await queue.obliterate();
+  assert.deepEqual([(await copy({ again: true })).jobs, await queue.getDelayedCount()], [601, 1]);
+  assert.equal((await command('--undo', '--force')).code, 0);
+  await old.resume();
+  assert.deepEqual(await places(), before);
+});
+
+test('new data, a new priority and a run in Redis are found', async (t) => {
+  const { v6, copy } = await both(t);
+  const old = v6.queue();
+  const [, data, priority] = await old.addBulk(['ran', 'data', 'priority', 'same'].map((jobId) => ({ name: 'job', opts: { jobId } })));
+  await copy();
+  await Promise.all([data.updateData({ to: 'ada' }), priority.changePriority({ priority: 2 }), old.removeGlobalConcurrency(), old.resume()]);
+  await finish(v6.worker());
+  const wanted = [':data got other data', ':priority got other data', ':ran has run in Redis'];
+  assert.deepEqual((await copy()).problems.map((problem) => wanted.find((it) => problem.includes(it))), wanted);
+});
