@@ -57,6 +57,21 @@ def test_same_request_id_signals_once(w):
     assert len(w.events()) == 3
 
 
+@pytest.mark.ours
+@pytest.mark.parametrize("form", ["r{}", UNKNOWN_RUN + ":{}:0"], ids=["of clients", "of workflows"])
+def test_the_next_run_knows_each_signal_of_a_burst(w, form):
+    w.start()
+    ids = [form.format(n) for n in range(300)]
+    for id_ in ids:
+        w.signal("s", request_id=id_)
+    w.step(c.continue_as_new())
+    for id_ in (ids[0], ids[-1]):
+        w.signal("repeated", request_id=id_)
+    w.signal("new")
+    events = w.call("GetWorkflowExecutionHistory", execution=w.execution(run_id="")).history.events
+    assert [name for event in events if (name := event.workflow_execution_signaled_event_attributes.signal_name)] == ["new"]
+
+
 def test_same_request_id_of_a_buffered_signal(w):
     w.start()
     task = w.poll()

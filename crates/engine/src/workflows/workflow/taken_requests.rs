@@ -10,32 +10,26 @@ use super::record::{TakenRequest, TakenUpdate};
 use super::state::{RequestIdSeen, State};
 use crate::values::ids::EventId;
 
-/// Messages from other workflows that are handed on (docs/reference/behaviour.md#signals).
-const MESSAGES_MAX: usize = 256;
-/// Requests of clients that are handed on, and as many updates.
-const CLIENTS_MAX: usize = 256;
+/// Bytes of the ids that a run has taken itself, and hands on (docs/reference/behaviour.md#signals). That is enough for all its
+/// signals: in a burst, any of them may still be unanswered.
+const OWN_BYTES_MAX: usize = 1 << 20;
+/// The ids of earlier runs fill the messages up to this number, and so the requests of clients. As many updates are handed on.
+const LATEST_MAX: usize = 256;
 /// Bytes of their ids.
-const CLIENTS_BYTES_MAX: usize = 16 << 10;
+const LATEST_BYTES_MAX: usize = 16 << 10;
 
 /// For the first run of the workflow id's next chain: only messages from other workflows, which are addressed to the
 /// id.
 pub(crate) fn for_next_chain(state: &State) -> Vec<TakenRequest> {
-    let messages = latest(state).filter(|(id, _)| is_message(id));
-    messages.take(MESSAGES_MAX).map(taken).collect()
+    handed_on(latest(state).filter(|(id, _)| is_message(id)))
 }
 
 /// For the next run of the chain: also signals of clients, and starts that attached themselves.
 pub(crate) fn for_next_run(state: &State) -> Vec<TakenRequest> {
-    let mut bytes = 0;
-    let of_clients = latest(state)
-        .filter(|(id, seen)| !is_message(id) && (seen.signaled || seen.attached))
-        .take(CLIENTS_MAX)
-        .take_while(|(id, _)| {
-            bytes += id.len();
-            bytes <= CLIENTS_BYTES_MAX
-        });
+    let of_clients =
+        latest(state).filter(|(id, seen)| !is_message(id) && (seen.signaled || seen.attached));
     let mut all: Vec<_> = for_next_chain(state);
-    all.extend(of_clients.map(taken));
+    all.extend(handed_on(of_clients));
     // The chain always recognises the start that began it, so it must also recognise the signal that came with that
     // start.
     let first = &state.core.start.request_id;
@@ -61,10 +55,10 @@ pub(crate) fn updates_for_next_run(state: &State) -> Vec<TakenUpdate> {
     let earlier = earlier.filter(|taken| !state.completed_updates.contains(&*taken.update_id));
     let mut bytes = 0;
     own.chain(earlier.cloned())
-        .take(CLIENTS_MAX)
+        .take(LATEST_MAX)
         .take_while(|taken| {
             bytes += taken.update_id.len();
-            bytes <= CLIENTS_BYTES_MAX
+            bytes <= LATEST_BYTES_MAX
         })
         .collect()
 }
@@ -73,6 +67,22 @@ pub(crate) fn updates_for_next_run(state: &State) -> Vec<TakenUpdate> {
 pub(crate) fn of_earlier_runs(state: &State) -> Vec<TakenRequest> {
     let earlier = latest(state).filter(|(_, seen)| seen.event_id < 0);
     earlier.map(taken).collect()
+}
+
+/// As many of these requests as the limits allow. The latest must come first.
+fn handed_on<'a>(
+    requests: impl Iterator<Item = (&'a Arc<str>, &'a RequestIdSeen)>,
+) -> Vec<TakenRequest> {
+    let (mut count, mut bytes) = (0, 0);
+    let kept = requests.take_while(|(id, seen)| {
+        count += 1;
+        bytes += id.len();
+        match seen.event_id {
+            0.. => bytes <= OWN_BYTES_MAX,
+            _ => count <= LATEST_MAX && bytes <= LATEST_BYTES_MAX,
+        }
+    });
+    kept.map(taken).collect()
 }
 
 /// All requests, the latest first.
