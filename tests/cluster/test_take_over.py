@@ -6,12 +6,11 @@ import time
 
 import grpc
 import pytest
-from client import HOUR, PATIENCE, TASK_TIMEOUT, Client, eventually, refused
+from baskets import add, finish, start, worker
+from client import HOUR, TASK_TIMEOUT, Client, eventually, refused
 from members import Relay
 from sites import Sites
-from temporalio import workflow
 from temporalio.client import Client as SdkClient
-from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 QUEUE = {"name": "q"}
 
@@ -88,42 +87,13 @@ def test_a_node_whose_guard_has_run_out_goes_on_by_itself(sites):
     assert "The guard is off" in sites.east.run("guard", "off").stdout
 
 
-@workflow.defn
-class Basket:
-    def __init__(self):
-        self.items = []
-
-    @workflow.run
-    async def run(self):
-        await workflow.wait_condition(lambda: "last" in self.items)
-        return self.items
-
-    @workflow.signal
-    def add(self, item):
-        self.items.append(item)
-
-    @workflow.query
-    def content(self):
-        return self.items
-
-
 async def test_a_worker_forgets_what_was_lost_and_the_old_site_waits_when_it_returns(sites):
     east, west = sites.east, sites.west
     balancer = Relay(east.nodes[0].port, west.nodes[0].port)
     client = await SdkClient.connect(f"127.0.0.1:{balancer.port}")
-    runner = UnsandboxedWorkflowRunner()
-
-    async def add(basket, *items):
-        for item in items:
-            await basket.signal(Basket.add, item)
-            assert item in await basket.query(Basket.content)
-
-    # A busy machine is no deadlock.
-    async with Worker(client, task_queue="q", workflows=[Basket], workflow_runner=runner, debug_mode=True):
+    async with worker(client):
         # The worker is one task ahead of the standby, or several.
-        baskets = [await client.start_workflow(Basket.run, id=id, task_queue="q") for id in "ab"]
-        for basket in baskets:
-            await add(basket, "kept")
+        baskets = [await start(client, id) for id in "ab"]
         await asyncio.to_thread(sites.catch_up)
         sites.cut()
         await add(baskets[0], "lost")
@@ -137,11 +107,7 @@ async def test_a_worker_forgets_what_was_lost_and_the_old_site_waits_when_it_ret
             west.await_work()
 
         await asyncio.to_thread(take_over)
-        for basket in baskets:
-            await basket.signal(Basket.add, "new")
-            await basket.signal(Basket.add, "last")
-        results = asyncio.gather(*(basket.result() for basket in baskets))
-        assert await asyncio.wait_for(results, PATIENCE) == [["kept", "new", "last"]] * 2
+        assert await asyncio.gather(*map(finish, baskets)) == [["kept", "new", "last"]] * 2
 
     sites.join()
     east.postgres.start()

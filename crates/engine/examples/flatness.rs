@@ -227,6 +227,7 @@ impl Bench {
         commands: Vec<Command>,
     ) -> Result<Reply, engine::values::rejection::Rejection> {
         let completed = WorkflowTaskCompleted {
+            worker_started: None,
             token: task.token.clone(),
             request: RespondWorkflowTaskCompletedRequest {
                 commands,

@@ -6,7 +6,7 @@
 //! - [`cluster`]: reports on the other nodes. [`formats`]: whether the store may have streams and chunks.
 //! - `diagnosis`: counts what is stuck. [`statistics`], [`visibility`]: what lists and charts read.
 //! - `health`: whether the node accepts work. `delete_namespace`: deletes all that a deleted namespace has.
-//! - [`time_skipping`]: a clock for tests of workflows.
+//! - [`lost_commits`]: whether workers may know more than the store. [`time_skipping`]: a clock for tests of workflows.
 //!
 //! May use `peers`, `telemetry`, `chunks` and all below them. It knows no credential, route or flag.
 
@@ -20,6 +20,7 @@ pub mod deployments;
 pub mod diagnosis;
 pub mod formats;
 mod health;
+pub mod lost_commits;
 pub mod matching;
 pub mod outbound;
 pub mod quotas;
@@ -67,6 +68,7 @@ pub use self::health::Fault;
 use self::health::Liveness;
 use crate::deployments::Deployments;
 use crate::formats::Formats;
+use crate::lost_commits::LostCommits;
 use crate::matching::{Matching, PendingRequests, Query};
 use crate::outbound::callback_tokens::CallbackTokens;
 use crate::outbound::calls::Executions;
@@ -147,6 +149,7 @@ pub struct Node {
     pub peers: Option<Arc<Peers>>,
     pub registries: Registries,
     pub formats: Formats,
+    pub lost_commits: LostCommits,
     /// The namespaces whose deletion has begun here.
     deleting: Mutex<BTreeSet<Uuid>>,
     pub task_queue_configs: Arc<TaskQueueConfigs>,
@@ -213,6 +216,8 @@ impl Node {
         let endpoints = Arc::new(Endpoints::open(registries).await?);
         let configs = Arc::new(TaskQueueConfigs::open(registries, options.clock.now()).await?);
         let formats = Formats::open(registries).await?;
+        let lost_commits =
+            LostCommits::open(&*store, peers.as_deref(), options.clock.now()).await?;
         let saved_views = SavedViews::open(registries).await?;
         let functions =
             Functions::open(registries, options.app_transport.clone(), options.drain_timeout)
@@ -251,6 +256,7 @@ impl Node {
             vital: vital.clone(),
             recovering,
             formats: formats.clone(),
+            lost_commits: lost_commits.clone(),
             peers: peers.clone(),
         });
         release_tasks_after(recovered, options.recovery_wait_max, matching.clone());
@@ -284,6 +290,7 @@ impl Node {
             peers,
             registries: registries.clone(),
             formats,
+            lost_commits,
             deleting: Mutex::default(),
             task_queue_configs: configs,
             deployments,

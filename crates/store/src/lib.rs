@@ -23,6 +23,7 @@ mod id_search;
 mod inline_commits;
 mod item;
 mod lease;
+pub mod lineage;
 mod membership;
 mod memory;
 mod model;

@@ -51,6 +51,12 @@ pub trait Membership: Send + Sync {
     fn sites(&self) -> Option<Report> {
         None
     }
+
+    /// When the database may last have lost acknowledged commits, in nanoseconds since the epoch. It needs no query. After a
+    /// failover, the node knows this before it commits again.
+    fn commits_lost_at(&self) -> Option<i64> {
+        None
+    }
 }
 
 /// The members and their shards at one time.

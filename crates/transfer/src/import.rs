@@ -56,6 +56,7 @@ pub async fn import(
     Target::with(place, async |target| {
         target.begin(OF_EXPORT).await?;
         let counts = Import::new(target).run(blocks).await?;
+        target.note(store::lineage::RESTORED, Some(Bytes::new())).await?;
         target.finish().await?;
         Ok(counts)
     })

@@ -151,6 +151,14 @@ impl Workers {
         recent.map(|(_, worker)| worker.last.clone()).collect()
     }
 
+    /// When a worker that reports to this node has started: by its own clock, or by that of the node if this is earlier.
+    pub(crate) fn started(&self, namespace: Uuid, worker_instance_key: &str) -> Option<Timestamp> {
+        let Heard { heartbeat, at_ns } = self.get(namespace, worker_instance_key)?;
+        let started = Timestamp::from_proto(heartbeat.start_time.as_ref()?);
+        let age = Timestamp::from_proto(heartbeat.heartbeat_time.as_ref()?).since(started);
+        Some(started.min(Timestamp(at_ns).before(age)))
+    }
+
     /// The last heartbeat of a worker, if it is recent.
     fn get(&self, namespace: Uuid, worker_instance_key: &str) -> Option<Heard> {
         let now = Instant::now();

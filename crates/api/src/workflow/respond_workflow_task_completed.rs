@@ -61,7 +61,11 @@ pub(crate) async fn handle(
     }
     let (workflow_id, run_id) = (token.workflow_id.clone(), token::id(&token.run_id));
     let nexus_endpoints = nexus_endpoints(&frontend, &metadata, &namespace, &request.commands);
-    let completed = WorkflowTaskCompleted { token, request, nexus_endpoints };
+    // It matters only after a loss of commits, and all workers share its lock.
+    let lost_at = frontend.node.lost_commits.at();
+    let worker_started =
+        lost_at.and_then(|_| frontend.workers.started(namespace.id, &request.worker_instance_key));
+    let completed = WorkflowTaskCompleted { token, request, nexus_endpoints, worker_started };
     let input = Input::WorkflowTaskCompleted(Box::new(completed));
     let stepped =
         frontend.node.shards.step(&namespace, workflow_id.as_str(), Some(run_id), input).await?;

@@ -231,7 +231,8 @@ impl Run {
     pub(super) fn complete_task(&mut self, task: &WorkflowTask, commands: Vec<Command>) {
         let request = RespondWorkflowTaskCompletedRequest { commands, ..Default::default() };
         let (token, nexus_endpoints) = (task.token.clone(), Default::default());
-        let completed = WorkflowTaskCompleted { token, request, nexus_endpoints };
+        let completed =
+            WorkflowTaskCompleted { token, request, nexus_endpoints, worker_started: None };
         self.step(Input::WorkflowTaskCompleted(Box::new(completed)));
     }
 

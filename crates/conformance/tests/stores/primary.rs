@@ -74,6 +74,7 @@ fn an_old_primary_that_returns_is_never_used() {
     new.crash();
     assert_refused(&url("d", &[old.port(), new.port(), follower.port()]), "is behind");
     assert_refused(&url("b", &both), "has used a newer one");
+    assert_refused(&url("d", &both), &format!("127.0.0.1:{} does not answer", new.port()));
 }
 
 #[test]
@@ -99,27 +100,50 @@ fn of_two_primaries_on_one_timeline_none_is_used_until_one_stops() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
-fn a_node_leaves_a_primary_that_still_works_when_another_is_promoted() {
-    // The nodes find the new primary as another host, or behind the same address.
-    for is_one_address in [false, true] {
-        let old = new_primary();
-        let (new, relay) = (old.standby(), Relay::to(old.port()));
-        let ports = if is_one_address { vec![relay.port()] } else { vec![old.port(), new.port()] };
-        let store = open(&url("a", &ports));
-        catch_up(&old, &new);
-        new.promote();
-        relay.point_to(new.port());
-        eventually(|| {
-            wait(store.meta_put(vec![("n".into(), Some("1".into()))])).is_err()
-                || new.sql("SELECT count(*) FROM steadfast.meta WHERE key = 'n'") == "1"
-        });
-        let last_commit = "SELECT max(at) FROM steadfast.nodes";
-        let before = old.sql(last_commit);
-        if wait(store.heartbeat()).is_err() {
-            assert!(matches!(ended(&store), Some(Ended::LostCommits(1..))));
-        }
-        assert_eq!(old.sql(last_commit), before);
+fn a_node_follows_its_address_to_a_promoted_host() {
+    let old = new_primary();
+    let (new, relay) = (old.standby(), Relay::to(old.port()));
+    let store = open(&url("a", &[relay.port()]));
+    catch_up(&old, &new);
+    new.promote();
+    relay.point_to(new.port());
+    eventually(|| {
+        wait(store.meta_put(vec![("n".into(), Some("1".into()))])).is_err()
+            || new.sql("SELECT count(*) FROM steadfast.meta WHERE key = 'n'") == "1"
+    });
+    let last_commit = "SELECT max(at) FROM steadfast.nodes";
+    let before = old.sql(last_commit);
+    if wait(store.heartbeat()).is_err() {
+        assert!(matches!(ended(&store), Some(Ended::LostCommits(1..))));
     }
+    assert_eq!(old.sql(last_commit), before);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_new_process_needs_neither_a_stopped_standby_nor_a_dead_old_primary() {
+    let old = new_primary();
+    let new = old.standby();
+    let both = [old.port(), new.port()];
+    let store = open(&url("a", &both));
+    new.crash();
+    let successors = "SELECT split_part(convert_from(value, 'UTF8'), ' ', 3) FROM steadfast.meta WHERE key = 'postgres/sighting'";
+    eventually(|| wait(store.heartbeat()).is_ok() && old.sql(successors) == "0");
+    wait(open(&url("b", &both)).close()).unwrap();
+    new.start_again();
+    eventually(|| wait(store.heartbeat()).is_ok() && old.sql(successors) == "1");
+    assert_eq!(store.commits_lost_at(), None);
+    wait(store.close()).unwrap();
+
+    catch_up(&old, &new);
+    old.crash();
+    new.promote();
+    let lost_at = ["c", "d"].map(|user| {
+        let store = open(&url(user, &both));
+        wait(store.close()).unwrap();
+        store.commits_lost_at().unwrap()
+    });
+    assert_eq!(lost_at[0], lost_at[1]);
 }
 
 #[test]
@@ -162,6 +186,7 @@ fn commits_and_reads_that_hang_go_on_after_the_promotion() {
         assert!(RUNTIME.block_on(read).unwrap().unwrap().is_some());
         assert!(began.elapsed() < WITHOUT_TIMEOUT, "{:?}", began.elapsed());
         assert_eq!(last_record(&store, &a), 2);
+        assert_eq!(store.commits_lost_at(), None);
     }
 }
 

@@ -42,10 +42,10 @@ impl Execution {
         task.is_some_and(|task| task.started.is_some())
     }
 
-    /// Tells an execution that was just loaded when its site last took over. That time must not be in the future.
-    pub fn site_took_over(&mut self, at: Timestamp) {
+    /// Tells an execution when the database may last have lost commits.
+    pub fn note_lost_commits(&mut self, at: Option<Timestamp>) {
         if let Self::Workflow(state) = self {
-            workflow::site_took_over(state, at);
+            workflow::note_lost_commits(state, at);
         }
     }
 

@@ -195,14 +195,10 @@ impl Shard {
     /// Folds a journal into a cell, offers its tasks and sends its messages.
     fn put(&mut self, loaded: Fetched) -> Result<(), FoldError> {
         let (now, downtime, may_be_stale) = (self.now(), self.downtime, !self.may_write());
-        let site_taken_over = self.site_taken_over;
         let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             let mut cell = fold(loaded)?;
             cell.may_be_stale = may_be_stale;
             cell.state.server_came_back(downtime);
-            if let Some(at) = site_taken_over {
-                cell.state.site_took_over(at.min(now));
-            }
             let effects = cell.state.ready(now);
             Ok::<_, FoldError>((cell, effects))
         }));

@@ -90,6 +90,7 @@ impl Shard {
         let is_poll = |query: &WorkflowQuery| query.query_type == workflow_stream::POLL;
         let stays = |waiting: &BufferedQuery| !is_poll(&waiting.query) || is_poll(&query);
         let one_waits = waiting.is_some_and(|it| !it.answer.is_closed() && stays(it));
+        cell.state.note_lost_commits(self.lost_commits.at());
         let routed = match cell.state.route_query(reject_condition, deadline, one_waits) {
             Ok(Route::WithWorkflowTask) => {
                 cell.waiting_mut().query = Some(BufferedQuery { id, query, answer });

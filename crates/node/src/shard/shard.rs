@@ -41,6 +41,7 @@ use super::steps::Steps;
 use super::wake_ups::Note;
 use super::{CallError, NamespaceLookup};
 use crate::formats::Formats;
+use crate::lost_commits::LostCommits;
 
 /// Requests taken in one round, and so at most in one batch.
 pub(super) const REQUESTS_MAX: usize = 64;
@@ -69,8 +70,7 @@ pub(super) struct Parts {
     pub(super) attempts: RunningAttempts,
     pub(super) counters: Arc<Counters>,
     pub(super) expiry: Expiry,
-    /// When this site last took over without a hand-over. Workers may remember states that were lost then.
-    pub(super) site_taken_over: Option<Timestamp>,
+    pub(super) lost_commits: LostCommits,
 }
 
 pub(super) struct Shard {
@@ -113,7 +113,7 @@ pub(super) struct Shard {
     pub(super) downtime: Downtime,
     /// When it last opened an epoch after a failure of the store.
     pub(super) store_back: Timestamp,
-    pub(super) site_taken_over: Option<Timestamp>,
+    pub(super) lost_commits: LostCommits,
     /// The queue sets that have tasks or wait for rows, in the order of their turns.
     pub(super) busy_owners: VecDeque<Uuid>,
     /// This round has offered tasks that are not durable yet.
@@ -181,7 +181,7 @@ impl Shard {
             broken: HashMap::default(),
             downtime,
             store_back: Timestamp::MIN,
-            site_taken_over: parts.site_taken_over,
+            lost_commits: parts.lost_commits,
             busy_owners: VecDeque::new(),
             expects_claims: false,
             fired_at: Timestamp::MIN,

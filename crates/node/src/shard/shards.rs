@@ -46,6 +46,7 @@ use super::{
     remote_messages,
 };
 use crate::formats::Formats;
+use crate::lost_commits::LostCommits;
 use crate::matching::Matching;
 use crate::registry::catalogs::Catalogs;
 use crate::registry::routes::Routes;
@@ -77,6 +78,7 @@ pub(crate) struct ShardOptions {
     pub statistics: Arc<Statistics>,
     pub metrics: Arc<Metrics>,
     pub formats: Formats,
+    pub lost_commits: LostCommits,
     pub vital: Vital,
     /// The shards drop it when they have offered all tasks that were ready in the store.
     pub recovering: mpsc::Sender<()>,
@@ -135,7 +137,6 @@ impl Shards {
         let limits = Arc::new(options.limits);
         let (remote, messages) = mpsc::unbounded_channel();
         let (namespaces, peers) = (Arc::clone(&options.namespaces), options.peers);
-        let site = peers.as_ref().and_then(|peers| peers.membership.sites());
         let (stream_checks, checks_to, checks) = StreamChecks::new(options.formats.clone());
         let parts = Parts {
             formats: options.formats,
@@ -167,7 +168,7 @@ impl Shards {
             counters: Arc::clone(&counters),
             attempts: attempts.clone(),
             expiry: expiry.clone(),
-            site_taken_over: site.and_then(|report| report.site.taken_over_at).map(Timestamp),
+            lost_commits: options.lost_commits,
         };
         let waker = options.vital.spawn("the task that wakes workflows", waker);
         let expirer = options.vital.spawn("the task that deletes expired runs", expirer);

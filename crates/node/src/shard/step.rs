@@ -85,11 +85,13 @@ impl Shard {
         run_id: Uuid,
         input: Input,
     ) -> (Result<Reply, CallError>, CommitId) {
+        let lost_at = self.lost_commits.at();
         let (time, decided) = self.decide(namespace, |cache, now, env| {
             #[cfg(test)]
             panic_if_asked(&input);
             let Some(cell) = cache.get_mut(run_id) else { return Ok(None) };
             let first_event_id = cell.state.next_event_id();
+            cell.state.note_lost_commits(lost_at);
             let transition = cell.state.handle(input, now, env)?;
             cell.check_fold(transition.record.as_ref());
             Ok(Some((first_event_id, transition)))

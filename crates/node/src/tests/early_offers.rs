@@ -39,6 +39,7 @@ async fn no_worker_gets_an_activity_whose_commit_has_failed() {
     let task = env.workflow_task().await;
     store.fail_next(1);
     let completed = WorkflowTaskCompleted {
+        worker_started: None,
         token: token::workflow_task(&task.task_token).unwrap(),
         request: request(vec![schedule_activity("lost")]),
         nexus_endpoints: Default::default(),

@@ -350,6 +350,7 @@ impl TestEnv {
     ) -> WorkflowTaskCompletedReply {
         let token = token::workflow_task(&task.task_token).unwrap();
         let completed = WorkflowTaskCompleted {
+            worker_started: None,
             token,
             request,
             nexus_endpoints: [("panic".to_owned(), "panic".to_owned())].into(),

@@ -7,7 +7,7 @@ use api::waiting::Reason;
 use node::time_skipping::TimeSkipping;
 use store::site::Wait;
 use store::survey::CommitObstacle;
-use store::{PostgresAddress, SiteGate, Stopped};
+use store::{PostgresAddress, PostgresStore, SiteGate, Stopped};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
@@ -49,7 +49,7 @@ pub(super) struct Process {
     sockets: Option<Sockets>,
     waiting: Option<Waiting>,
     has_worked: bool,
-    /// Whether the node has worked, or has waited for its site. Before that, an obstacle is probably a wrong flag.
+    /// Whether the node has worked, or has waited for its site or for a host. Before that, an obstacle is probably a wrong flag.
     is_set_up: bool,
     /// The last cause in the log, without its numbers. `None` while the node works.
     logged: Option<String>,
@@ -200,6 +200,7 @@ impl Process {
     /// The obstacle, if the process should end.
     async fn pause_after(&mut self, obstacle: Obstacle) -> Result<Reason, String> {
         let failing_since = self.failing_since.take().unwrap_or_else(Instant::now);
+        self.is_set_up |= self.postgres.as_ref().is_some_and(PostgresStore::awaits_host);
         let error = match obstacle {
             Obstacle::Site(wait) => return self.wait(&wait).await.map(|()| reason_of(&wait)),
             Obstacle::Database(error) | Obstacle::Own(error) if !self.is_set_up => {
@@ -212,7 +213,8 @@ impl Process {
             }
             Obstacle::Database(error) => error,
         };
-        let reason = Reason::fault(format!("this node cannot start again yet: {error}"));
+        let again = if self.has_worked { " again" } else { "" };
+        let reason = Reason::fault(format!("this node cannot start{again} yet: {error}"));
         self.log_once(&reason.text, &error);
         self.refuse_calls(reason.clone())?;
         // `site status` sees the error for as long as the gate has its connection.

@@ -159,6 +159,11 @@ impl Connection {
         answer.await
     }
 
+    /// As [`Self::query`], for a statement without parameters that returns one row.
+    pub(super) async fn query_one(&mut self, text: &str) -> Result<Row, Failure> {
+        only(self.query(text, &[]).await?)
+    }
+
     async fn query_prepared(
         &mut self,
         text: &str,
@@ -255,6 +260,10 @@ impl Connection {
             drop(driver);
         });
     }
+}
+
+pub(super) fn only(mut rows: Vec<Row>) -> Result<Row, Failure> {
+    rows.pop().ok_or_else(|| Failure::Other("the database has returned no row".to_owned()))
 }
 
 /// The time begins with this call, which needs the runtime.

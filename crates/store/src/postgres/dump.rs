@@ -90,7 +90,7 @@ impl<E: Into<Failure>> From<E> for Stop<Failure> {
 async fn parts(connection: &mut Connection, sink: Sink<'_>) -> Result<(), Stop<Failure>> {
     type Read = fn(&Row) -> Result<Part, tokio_postgres::Error>;
     let tables: [(Pages, Read); 4] = [
-        (Pages::new("SELECT key, value FROM meta", &[KEY], "length(value)"), |row| {
+        (Pages::new(super::own_notes::OTHERS, &[KEY], "length(value)"), |row| {
             Ok(Part::Note(text(row, 0)?, bytes(row, 1)?))
         }),
         (Pages::new("SELECT shard, epoch FROM shards", &[("shard", "bigint")], "0"), |row| {

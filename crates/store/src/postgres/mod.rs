@@ -14,10 +14,12 @@ mod examine;
 mod expiry;
 mod failure;
 mod id_search;
+mod lineage;
 mod list;
 mod node;
 mod open;
 mod opening;
+mod own_notes;
 mod ownership;
 mod packs;
 mod part;
@@ -157,6 +159,11 @@ impl PostgresStore {
         Ok(open::time(&mut connection).await?)
     }
 
+    /// Whether this process was last refused because a host that does not answer may have newer commits. That can end by itself.
+    pub fn awaits_host(address: &PostgresAddress) -> bool {
+        primary::Primary::of(address).awaits_host()
+    }
+
     /// As it was when the store was opened.
     pub fn durability(&self) -> Durability {
         self.durability
@@ -244,6 +251,10 @@ impl Membership for PostgresStore {
 
     fn sites(&self) -> Option<Report> {
         self.status.standing.report()
+    }
+
+    fn commits_lost_at(&self) -> Option<i64> {
+        Some(self.status.commits_lost_at.load(Ordering::SeqCst)).filter(|at| *at != 0)
     }
 }
 

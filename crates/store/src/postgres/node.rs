@@ -12,14 +12,15 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 use super::address::PostgresAddress;
 use super::connection::{Connection, within};
 use super::failure::Failure;
-use super::primary::{self, Primary, lookout};
+use super::lineage;
+use super::primary::{self, Primary, Sighting, lookout};
 use super::row::unsigned;
 use super::schema;
 use super::site::{self, Admission, NotJoined};
@@ -27,6 +28,8 @@ use super::statement::{Bound, Parameters};
 use super::status::{Ended, Joining, Standing, Status, Stopped};
 use super::view::{self, Views};
 use crate::lease::Lease;
+use crate::lineage::{Lineage, Testimony};
+use crate::site::Phase;
 
 /// Between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -75,6 +78,10 @@ pub(super) struct Node {
     /// `None` after a failure. The number in the database is unknown then.
     connection: Option<Connection>,
     views: Views,
+    /// As this node has last read it.
+    lineage: Lineage,
+    /// The last one that this node has stored.
+    sighting: Option<Sighting>,
     failing_since: Option<Instant>,
     attempted_at: Instant,
     /// Whether the table `site` exists.
@@ -94,6 +101,7 @@ impl Node {
         let standing = Standing::new(admission.name.clone(), admission.other.is_some(), joining);
         let status = Arc::new(Status::new(Primary::of(address), standing));
         let had_sites = schema::has_sites(&mut connection).await?;
+        let lineage = first_lineage(&mut connection, had_sites).await?;
         if had_sites {
             admission.begin(&mut connection, joining).await?;
         }
@@ -118,6 +126,8 @@ impl Node {
             commits: 0,
             connection: Some(connection),
             views: Views::default(),
+            lineage,
+            sighting: None,
             failing_since: None,
             attempted_at: Instant::now(),
             has_sites,
@@ -141,6 +151,7 @@ impl Node {
             if had_sites {
                 results += &format!(", {}", site::row::SITE);
             }
+            results += &format!(", {}", lineage::columns());
             self.status.lease().begin_heartbeat(Instant::now());
             let committed =
                 self.commit(&CommitStatement { results, ..CommitStatement::default() }).await;
@@ -159,8 +170,34 @@ impl Node {
             self.status.note_site(site::row::parse(&row, view::END)?);
         }
         self.status.check()?;
+        let (lineage, incarnation) = lineage::read(&row)?;
+        if lineage.is_settled(&incarnation, self.status.id) {
+            self.note_lineage(lineage);
+        } else {
+            // A pooler can change the server behind a connection.
+            self.connection = None;
+            self.connected().await?;
+        }
         self.status.view.send_replace(Arc::new(view));
+        self.store_sighting().await;
         Ok(())
+    }
+
+    fn note_lineage(&mut self, lineage: Lineage) {
+        self.status.commits_lost_at.store(lineage.lost_at().unwrap_or(0), Ordering::SeqCst);
+        self.lineage = lineage;
+    }
+
+    /// Tells the nodes that start later what this one sees of the hosts. After a failure, the next heartbeat does that.
+    async fn store_sighting(&mut self) {
+        let (primary, changes) = (&self.status.primary, self.status.changes.load(Ordering::SeqCst));
+        let new = primary.sighting(&self.address).filter(|it| Some(*it) != self.sighting);
+        let (Some(sighting), Some(connection)) = (new, &mut self.connection) else { return };
+        match attend(primary, changes, Box::pin(sighting.store(connection))).await {
+            Ok(()) => self.sighting = new,
+            Err(failure) if failure.is_refusal() => {}
+            Err(_) => self.connection = None,
+        }
     }
 
     /// Runs a statement that changes nothing. No earlier commit can arrive after it.
@@ -285,7 +322,8 @@ impl Node {
             if let Some(connection) = self.connection.take() {
                 break connection;
             }
-            if let Err(failure) = self.settle().await {
+            // Its future is large, and would be part of that of each statement.
+            if let Err(failure) = Box::pin(self.settle()).await {
                 self.pause_after(failure).await?;
             }
         };
@@ -304,25 +342,32 @@ impl Node {
             schema::sites_exist()
         );
         let primary = &self.status.primary;
-        let opened = primary::connect_writer(&self.address, primary);
+        let opened = Box::pin(primary::connect_writer(&self.address, primary));
         let (mut connection, changes) = attend(primary, primary.changes(), opened).await?;
         let bound = [(&self.status.id as _, Type::UUID), (&self.commits as _, Type::INT8)];
         let rows = attend(primary, changes, connection.query(&text, &bound)).await?;
         let read = |row: &Row| Ok::<(i64, bool), Failure>((row.try_get(0)?, row.try_get(1)?));
-        match rows.first().map(read).transpose()? {
+        let (ended, testimony) = match rows.first().map(read).transpose()? {
             Some((commits, has_sites)) if commits >= self.commits => {
+                let kept = lineage::testify(&mut connection, Testimony::Kept(self.status.id));
+                let lineage = attend(primary, changes, kept).await?;
+                self.note_lineage(lineage);
                 (self.commits, self.has_sites, self.connection) =
                     (commits, has_sites, Some(connection));
                 self.views.reconnected_at = Some(Instant::now());
                 self.status.generation.fetch_add(1, Ordering::SeqCst);
                 self.status.changes.store(changes, Ordering::SeqCst);
+                self.store_sighting().await;
+                return Ok(());
             }
             Some((commits, _)) => {
-                self.status
-                    .stop(Stopped::Ended(Ended::LostCommits(self.commits.abs_diff(commits))));
+                (Ended::LostCommits(self.commits.abs_diff(commits)), Testimony::Lost)
             }
-            None => self.status.stop(Stopped::Ended(Ended::Fenced)),
-        }
+            None => (Ended::Fenced, Testimony::Gone(&self.lineage)),
+        };
+        // If this fails, the node is still missed as a witness.
+        drop(within(LEAVE_TIME, lineage::testify(&mut connection, testimony)).await);
+        self.status.stop(Stopped::Ended(ended));
         Ok(())
     }
 
@@ -353,7 +398,15 @@ impl Node {
     }
 
     /// Deletes the row, so that the others need not wait.
-    pub(super) async fn leave(self) {
+    pub(super) async fn leave(mut self) {
+        // The next start would wait for a standby that has just stopped.
+        if self.sighting.is_some() && self.connection.is_some() {
+            let look = async {
+                primary::look_around(&self.address).await;
+                self.store_sighting().await;
+            };
+            let _ = timeout(LEAVE_TIME, Box::pin(look)).await;
+        }
         let Some(mut connection) = self.connection else { return };
         let id = [(&self.status.id as _, Type::UUID)];
         if let Err(failure) =
@@ -362,6 +415,14 @@ impl Node {
             tracing::warn!("other nodes must wait for this node's lease to end: {failure}");
         }
     }
+}
+
+/// This comes before the admission, with which the first node of a site ends its hand-over.
+async fn first_lineage(connection: &mut Connection, has_sites: bool) -> Result<Lineage, Failure> {
+    let site = if has_sites { site::row::read(connection).await? } else { None };
+    let is_handed_over = site.is_some_and(|site| site.phase == Phase::HandingOver);
+    let testimony = if is_handed_over { Testimony::HandedOver } else { Testimony::Nothing };
+    lineage::testify(connection, testimony).await
 }
 
 /// Adds the node's row, and returns its seat.

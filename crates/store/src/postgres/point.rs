@@ -134,7 +134,8 @@ pub(super) fn meta_get(key: &str) -> Read<Option<Bytes>> {
 pub(super) fn meta_scan(prefix: &str) -> Read<Vec<(String, Bytes)>> {
     let mut parameters = Parameters::default();
     let text = format!(
-        "SELECT key, value FROM meta WHERE {} ORDER BY key",
+        "{} AND {} ORDER BY key",
+        super::own_notes::OTHERS,
         has_prefix(&mut parameters, prefix)
     );
     Read::new(text, parameters, |rows| {

@@ -3,7 +3,9 @@
 mod answer;
 mod choice;
 pub(super) mod lookout;
+mod sighting;
 mod survey;
+mod usage;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -14,7 +16,8 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use self::answer::{Answer, Role};
-use self::choice::Refusal;
+use self::choice::{Evidence, Refusal};
+pub(super) use self::sighting::Sighting;
 use super::address::PostgresAddress;
 use super::connection::{Connection, Purpose};
 use super::failure::Failure;
@@ -29,8 +32,10 @@ pub(super) struct Primary {
     chosen: watch::Sender<Chosen>,
     /// How many statements hang.
     hanging: watch::Sender<usize>,
-    /// Sent when the primary has changed, or a read has trouble with it.
+    /// Sent to the writers when the primary or the [`Sighting`] has changed, or a read has trouble.
     alarm: watch::Sender<()>,
+    /// The last answer of each host that has not failed since.
+    present: Mutex<BTreeMap<usize, Answer>>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -39,6 +44,8 @@ struct Chosen {
     answer: Option<Answer>,
     /// Whether it has had a rival since.
     is_disputed: bool,
+    /// Why the last survey has chosen none.
+    refusal: Option<Refusal>,
     /// Grows when the open connections must not be used any more.
     changes: u64,
 }
@@ -89,16 +96,40 @@ impl Primary {
         }
     }
 
+    pub(super) fn awaits_host(&self) -> bool {
+        matches!(self.chosen().refusal, Some(Refusal::Unproven { .. }))
+    }
+
+    /// `None` if the address has only one host.
+    pub(super) fn sighting(&self, address: &PostgresAddress) -> Option<Sighting> {
+        let primary = self.chosen().answer.filter(|_| address.hosts().count() > 1)?;
+        Some(Sighting::of(primary.server, lock(&self.present).values()))
+    }
+
+    /// `None` means that the host has failed.
+    fn hear(&self, host: usize, answer: Option<Answer>) {
+        match answer {
+            Some(answer) => lock(&self.present).insert(host, answer),
+            None => lock(&self.present).remove(&host),
+        };
+    }
+
+    /// Whether this process has a writer, and no statement hangs.
+    fn has_sound_writer(&self) -> bool {
+        self.alarm.receiver_count() > 0 && *self.hanging.borrow() == 0
+    }
+
     fn chosen(&self) -> Chosen {
         *self.chosen.borrow()
     }
 
     /// Chooses among the answers. Returns the index of one, and the number of changes that its connection has.
-    fn choose(&self, answers: &[Answer]) -> Result<(usize, u64), Refusal> {
+    fn choose(&self, answers: &[Answer], evidence: &Evidence) -> Result<(usize, u64), Refusal> {
         let mut result = Err(Refusal::NoWritable);
         let is_changed = self.chosen.send_if_modified(|chosen| {
-            let choice = choice::choose(answers, chosen.answer.as_ref());
+            let choice = choice::choose(answers, chosen.answer.as_ref(), evidence);
             let before = *chosen;
+            chosen.refusal = choice.err();
             match choice {
                 Ok(index) => (chosen.answer, chosen.is_disputed) = (Some(answers[index]), false),
                 Err(refusal) => chosen.is_disputed |= refusal.is_dispute(),
@@ -109,7 +140,8 @@ impl Primary {
             result = choice.map(|index| (index, chosen.changes));
             is_changed
         });
-        if is_changed {
+        // A heartbeat shows whether the primary still commits.
+        if is_changed || matches!(result, Err(Refusal::StillCommits(_))) {
             self.alarm.send_replace(());
         }
         result
@@ -168,4 +200,12 @@ pub(super) async fn connect_writer(
     primary: &Primary,
 ) -> Result<(Connection, u64), Failure> {
     survey::of_all(address, primary, Purpose::Write, None).await
+}
+
+/// Asks all hosts, only to bring the choice up to date. The writer reports a refusal, when it connects again.
+pub(super) async fn look_around(address: &PostgresAddress) {
+    let primary = Primary::of(address);
+    if let Ok((connection, _)) = survey::of_all(address, &primary, Purpose::Point, None).await {
+        connection.close();
+    }
 }

@@ -2,7 +2,7 @@
 
 mod standing;
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
@@ -60,6 +60,8 @@ pub(super) struct Status {
     pub(super) generation: Arc<AtomicU64>,
     /// The greatest revision of the registry that the node has read.
     pub(super) revision: AtomicU64,
+    /// See [`Membership::commits_lost_at`](crate::Membership::commits_lost_at). 0 means never.
+    pub(super) commits_lost_at: AtomicI64,
     pub(super) primary: Arc<Primary>,
     /// The [`Primary::changes`] of the writer's connection.
     pub(super) changes: AtomicU64,
@@ -76,6 +78,7 @@ impl Status {
             stopped: watch::Sender::new(None),
             generation: Arc::default(),
             revision: AtomicU64::default(),
+            commits_lost_at: AtomicI64::default(),
             changes: AtomicU64::new(primary.changes()),
             primary,
             standing,

@@ -59,6 +59,8 @@ impl SqliteStore {
             redo::end_use(&copy).map_err(failed)?;
         }
         packs::note_copy(&copy).map_err(failed)?;
+        let mark = "INSERT OR REPLACE INTO meta (key, value) VALUES (?1, x'')";
+        copy.execute(mark, [crate::lineage::RESTORED]).map_err(failed)?;
         let verdict =
             copy.query_row("PRAGMA integrity_check(1)", (), |row| row.get::<_, String>(0));
         match verdict.map_err(failed)? {

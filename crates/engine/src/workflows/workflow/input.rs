@@ -22,6 +22,7 @@ use crate::machine::{
 use crate::routing::deployment::{Directive, Version};
 use crate::routing::matching::{Reserved, WorkerId};
 use crate::values::ids::EventId;
+use crate::values::time::Timestamp;
 use crate::workflows::workflow::state::update::update_id;
 
 #[derive(Clone, Debug)]
@@ -134,6 +135,8 @@ pub struct WorkflowTaskCompleted {
     pub request: RespondWorkflowTaskCompletedRequest,
     /// The ids of the Nexus endpoints that the commands name, by name.
     pub nexus_endpoints: BTreeMap<String, String>,
+    /// When the worker has started, if that is known.
+    pub worker_started: Option<Timestamp>,
 }
 
 impl WorkflowTaskCompleted {

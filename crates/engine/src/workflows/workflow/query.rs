@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use proto::temporal::api::enums::v1::{QueryRejectCondition, WorkflowExecutionStatus as Status};
 
+use super::lost_commits;
 use super::state::workflow_task::Sticky;
 use super::state::{FirstTask, State};
 use crate::routing::deployment::Directive;
@@ -82,7 +83,7 @@ pub fn route(
     }
     let direct = Route::Direct(Direct {
         task_queue: core.start.task_queue.clone(),
-        sticky: core.sticky.clone().filter(|_| !state.volatile.cache_may_be_ahead),
+        sticky: core.sticky.clone().filter(|_| !lost_commits::needs_whole_history(state)),
         directive: state.directive(),
     });
     let none_completed = core.previous_started_event_id == 0;

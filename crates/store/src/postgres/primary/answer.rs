@@ -1,12 +1,12 @@
 //! Asks one host what it is. Any role may ask this.
 
 use tokio::time::Instant;
-use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 use crate::postgres::address::PostgresAddress;
-use crate::postgres::connection::{Connection, Purpose, within};
+use crate::postgres::connection::{Connection, Purpose, only, within};
 use crate::postgres::failure::Failure;
+use crate::postgres::withheld::is_withheld;
 
 /// The timeline of a primary. That of its last checkpoint is still the old one for minutes after a promotion.
 const OWN_TIMELINE: &str =
@@ -23,8 +23,6 @@ const DETAILS: [[&str; 4]; 3] = [
     ["0", "0", OWN_TIMELINE, POSITION],
     ["0", "0", "0", "0"],
 ];
-/// No permission, no such function, not supported, and not with this `wal_level`.
-const WITHHELD: [&str; 4] = ["42501", "42883", "0A000", "55000"];
 
 /// One run of one database server. Two hosts may lead to the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,18 +54,6 @@ pub(super) struct Answer {
     /// It was true at some time between these two.
     pub(super) asked: Instant,
     pub(super) answered: Instant,
-    /// Only read where several hosts accept writes.
-    pub(super) usage: Option<Usage>,
-}
-
-/// How nodes have used a database. The times are seconds since the epoch.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Usage {
-    /// `None` if it has no members.
-    pub(super) last_commit: Option<i64>,
-    pub(super) now: i64,
-    /// A hash of the server's stored time. It changes with work, but not with heartbeats.
-    pub(super) work: Option<i32>,
 }
 
 pub(super) async fn open(
@@ -109,28 +95,12 @@ pub(super) async fn ask(
     let server =
         Server { system: row.try_get(0)?, timeline: row.try_get(1)?, started: row.try_get(2)? };
     let (position, has_tables, answered) = (row.try_get(3)?, row.try_get(6)?, Instant::now());
-    Ok(Answer { host, server, role, position, has_tables, asked, answered, usage: None })
-}
-
-fn is_withheld(failure: &Failure) -> bool {
-    let Failure::Driver(error) = failure else { return false };
-    error.code().is_some_and(|code| WITHHELD.contains(&code.code()))
-}
-
-pub(super) async fn usage(connection: &mut Connection) -> Result<Usage, Failure> {
-    const USAGE: &str = "SELECT extract(epoch FROM max(at))::bigint, extract(epoch FROM now())::bigint, \
-        (SELECT hashtext(encode(value, 'hex')) FROM meta WHERE key = 'clock') FROM nodes";
-    let row = only(connection.query(USAGE, &[]).await?)?;
-    Ok(Usage { last_commit: row.try_get(0)?, now: row.try_get(1)?, work: row.try_get(2)? })
+    Ok(Answer { host, server, role, position, has_tables, asked, answered })
 }
 
 /// Whether any statement of this role has run, or waited, for a while.
 pub(super) async fn has_slow_statement(connection: &mut Connection) -> Result<bool, Failure> {
     const SLOW: &str = "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE usename = session_user \
         AND state <> 'idle' AND state_change < statement_timestamp() - interval '200 ms')";
-    Ok(only(connection.query(SLOW, &[]).await?)?.try_get(0)?)
-}
-
-fn only(mut rows: Vec<Row>) -> Result<Row, Failure> {
-    rows.pop().ok_or_else(|| Failure::Other("the database has returned no row".to_owned()))
+    Ok(connection.query_one(SLOW).await?.try_get(0)?)
 }

@@ -14,7 +14,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 use super::answer::{self, Answer, Role};
-use super::{Primary, choice, survey};
+use super::choice::{self, Evidence};
+use super::{Primary, look_around};
 use crate::membership::View;
 use crate::postgres::address::PostgresAddress;
 use crate::postgres::connection::{Connection, Purpose, within};
@@ -129,6 +130,11 @@ impl Lookout {
     fn hear(&mut self, index: usize, heard: Option<Heard>) {
         let host = &mut self.hosts[index];
         (host.pending, host.last) = (host.pending - 1, heard.as_ref().map(|heard| heard.answer));
+        let before = self.primary.sighting(&self.address);
+        self.primary.hear(index, host.last);
+        if before != self.primary.sighting(&self.address) {
+            self.primary.alarm.send_replace(());
+        }
         let known = self.primary.chosen().answer;
         let (Some(Heard { kept, answer, is_at_rest }), Some(known)) = (heard, known) else {
             return;
@@ -164,7 +170,7 @@ impl Lookout {
     fn contradicts(&self, known: &Answer) -> bool {
         let mut answers = Vec::from_iter(self.hosts.iter().filter_map(|host| host.last));
         answers.extend(self.hosts[known.host].last.is_none().then_some(*known));
-        match choice::choose(&answers, Some(known)) {
+        match choice::choose(&answers, Some(known), &Evidence::default()) {
             Ok(index) => answers[index].server != known.server,
             Err(refusal) => refusal.is_dispute(),
         }
@@ -173,14 +179,8 @@ impl Lookout {
     /// The last answers are of different ages, so only new ones decide.
     fn survey(&mut self) {
         self.hosts.iter_mut().for_each(|host| host.last = None);
-        let (address, primary) = (self.address.clone(), Arc::clone(&self.primary));
-        self.surveys.spawn(async move {
-            // The writer reports a refusal, when it connects again.
-            let chosen = survey::of_all(&address, &primary, Purpose::Point, None).await;
-            if let Ok((connection, _)) = chosen {
-                connection.close();
-            }
-        });
+        let address = self.address.clone();
+        self.surveys.spawn(async move { look_around(&address).await });
     }
 }
 

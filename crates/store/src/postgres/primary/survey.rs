@@ -1,12 +1,14 @@
 //! Asks all hosts at once, and keeps the connection to the one that is chosen.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use super::answer::{self, Answer, Role};
-use super::choice::{self, Refusal};
+use super::choice::{self, Evidence, Refusal};
+use super::usage::Usage;
 use super::{Chosen, Primary};
 use crate::postgres::address::PostgresAddress;
 use crate::postgres::connection::{Connection, Purpose, within};
@@ -23,6 +25,7 @@ struct Survey {
     /// One for each connection.
     answers: Vec<Answer>,
     failures: Vec<(usize, Failure)>,
+    evidence: Evidence,
 }
 
 /// Returns the connection, and its number of [changes](Primary::changes). `first` is a host that was just asked.
@@ -34,9 +37,19 @@ pub(super) async fn of_all(
 ) -> Result<(Connection, u64), Failure> {
     let before = primary.chosen();
     let mut survey = Survey::gather(address, &before, purpose, first).await;
-    survey.settle_doubts(address).await?;
-    let (index, changes) =
-        primary.choose(&survey.answers).map_err(|refusal| survey.explain(refusal, address))?;
+    survey.answers.iter().for_each(|answer| primary.hear(answer.host, Some(*answer)));
+    survey.failures.iter().for_each(|(host, _)| primary.hear(*host, None));
+    Box::pin(survey.settle_doubts(address, &before)).await?;
+    // The writer only asks when it has no connection.
+    let is_writing = purpose != Purpose::Write && primary.has_sound_writer();
+    survey.evidence.still_commits = survey.still_commits(&before, is_writing);
+    let chosen = primary.choose(&survey.answers, &survey.evidence);
+    let (index, changes) = chosen.map_err(|refusal| {
+        if refusal.is_dispute() && before.answer.is_some() && before.refusal != Some(refusal) {
+            tracing::warn!("this node takes no work: {}", refusal.explain(address));
+        }
+        survey.explain(refusal, address)
+    })?;
     let (connection, chosen) = (survey.connections.swap_remove(index), &survey.answers[index]);
     survey.connections.into_iter().for_each(Connection::close);
     if before.answer.is_some_and(|before| choice::is_newer(chosen, &before)) {
@@ -81,8 +94,32 @@ impl Survey {
         }
     }
 
+    fn has_answer(&self, host: usize) -> bool {
+        self.answers.iter().any(|answer| answer.host == host)
+    }
+
+    /// Whether the host in use has not answered, but may well run.
+    fn still_commits(&self, before: &Chosen, is_writing: bool) -> bool {
+        let Some(known) = before.answer.filter(|known| !self.has_answer(known.host)) else {
+            return false;
+        };
+        match self.failures.iter().find(|(host, _)| *host == known.host) {
+            // In a dispute, the writer has given its connection up, and each host has got its full time.
+            Some((_, Failure::Crowded(_))) => is_writing || before.is_disputed,
+            Some((_, Failure::Silent(_))) | None => is_writing && !before.is_disputed,
+            Some(_) => false,
+        }
+    }
+
     /// Reads what the choice needs only in rare cases.
-    async fn settle_doubts(&mut self, address: &PostgresAddress) -> Result<(), Failure> {
+    async fn settle_doubts(
+        &mut self,
+        address: &PostgresAddress,
+        before: &Chosen,
+    ) -> Result<(), Failure> {
+        self.evidence.absent =
+            address.hosts().map(|(host, _)| host).find(|host| !self.has_answer(*host));
+        let begins_blind = before.answer.is_none() && self.evidence.absent.is_some();
         let all = self.answers.clone();
         for (connection, it) in self.connections.iter_mut().zip(&mut self.answers) {
             if it.role != Role::Writable {
@@ -91,16 +128,29 @@ impl Survey {
             if all.iter().any(|other| choice::seems_ahead(other, it)) {
                 *it = answer::ask(connection, address, it.host).await?;
             }
-            if all.iter().any(|other| other.role == Role::Writable && other.server != it.server) {
-                // Without it, the timelines decide.
-                let usage = within(address.connect_timeout(it.host), answer::usage(connection));
-                it.usage = usage.await.ok();
+            let has_rival =
+                all.iter().any(|other| other.role == Role::Writable && other.server != it.server);
+            if it.has_tables && (has_rival || begins_blind) {
+                match within(address.connect_timeout(it.host), Usage::read(connection)).await {
+                    Ok(usage) => _ = self.evidence.usages.insert(it.host, usage),
+                    // Without it, no rival is chosen. The later checks of a start explain a missing permission.
+                    Err(failure) if has_rival || failure.is_refusal() => {}
+                    Err(failure) => return Err(failure),
+                }
             }
         }
         Ok(())
     }
 
     fn explain(&self, refusal: Refusal, address: &PostgresAddress) -> Failure {
+        if matches!(refusal, Refusal::Unproven { .. }) {
+            let causes = self
+                .failures
+                .iter()
+                .map(|(host, cause)| format!("; {}: {cause}", address.host_name(*host)));
+            let causes = String::from_iter(BTreeSet::from_iter(causes));
+            return Failure::Other(refusal.explain(address) + &causes);
+        }
         if refusal != Refusal::NoWritable {
             return Failure::Other(refusal.explain(address));
         }

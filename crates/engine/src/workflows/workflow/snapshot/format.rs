@@ -240,8 +240,10 @@ impl CoreFields {
             sticky: core.sticky.as_ref().map(|sticky| Sticky {
                 queue: sticky.queue.to_string(),
                 timeout: span::to_nanos(sticky.timeout),
+                sound_after: None,
             }),
-            failover_time: core.failover_time.0,
+            caches_sound_after: core.sound_caches.after.0,
+            sound_caches: core.sound_caches.queues.iter().map(ToString::to_string).collect(),
             memo: Some(Memo::clone(&core.memo)),
             search_attributes: Some(SearchAttributes::clone(&core.search_attributes)),
             cancel_requested: core.cancel_requested,
@@ -302,7 +304,8 @@ impl CoreFields {
                 timeout: span::from_nanos(sticky.timeout),
             })
         });
-        core.failover_time = Timestamp(self.failover_time);
+        core.sound_caches.after = Timestamp(self.caches_sound_after);
+        core.sound_caches.queues = self.sound_caches.into_iter().map(Arc::from).collect();
         core.memo = Arc::new(self.memo.unwrap_or_default());
         core.search_attributes = Arc::new(self.search_attributes.unwrap_or_default());
         core.cancel_requested = self.cancel_requested;

@@ -67,9 +67,6 @@ impl State {
                 let before = self.core.workflow_task_problem.as_ref();
                 let problem = Problem::failed(a, event_time(event), before);
                 self.core.workflow_task_problem = Some(problem);
-                if a.cause == Cause::FailoverCloseCommand as i32 {
-                    self.core.failover_time = event_time(event);
-                }
                 self.workflow_task_failed(true);
             }
             A::WorkflowTaskTimedOutEventAttributes(a) => {

@@ -47,6 +47,9 @@ impl State {
                 }
             }
             ChangeKind::Sticky(sticky) => {
+                if let Some(lost_at) = sticky.sound_after {
+                    self.core.sound_caches.add(&sticky.queue, Timestamp(lost_at));
+                }
                 self.core.sticky = (!sticky.queue.is_empty()).then(|| {
                     Arc::new(Sticky {
                         queue: sticky.queue.as_str().into(),

@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::apply::event_time;
 use super::sizes::Sizes;
+use super::sound_caches::SoundCaches;
 use super::table::Table;
 use super::time_skipping::TimeSkipping;
 use super::versioning::Versioning;
@@ -65,7 +66,7 @@ impl State {
             previous_started_event_id: 0,
             last_completed_event_id: 0,
             sticky: None,
-            failover_time: Timestamp::default(),
+            sound_caches: SoundCaches::default(),
             memo: Arc::new(attributes.memo.clone().unwrap_or_default()),
             search_attributes: Arc::new(attributes.search_attributes.clone().unwrap_or_default()),
             cancel_requested: false,

@@ -16,6 +16,7 @@ pub mod nexus_operation;
 pub mod outbox;
 mod problem;
 pub mod sizes;
+pub mod sound_caches;
 pub mod table;
 pub mod time_skipping;
 pub mod timer;
@@ -176,8 +177,7 @@ pub struct Core {
     /// Completed event of the last completed workflow task; 0 before the first.
     pub last_completed_event_id: EventId,
     pub sticky: Option<Arc<Sticky>>,
-    /// When a workflow task last failed because another site had taken over; 0 if never.
-    pub failover_time: Timestamp,
+    pub sound_caches: sound_caches::SoundCaches,
     pub memo: Arc<Memo>,
     pub search_attributes: Arc<SearchAttributes>,
     /// A cancel request was recorded or waits in the buffer.
@@ -321,8 +321,8 @@ pub struct Volatile {
     pub admitted: Vec<AdmittedUpdate>,
     /// The workflow tasks that failed since the last completed one.
     pub failures: TaskFailures,
-    /// A worker may have the run in its cache with events that were lost with a site.
-    pub cache_may_be_ahead: bool,
+    /// When the database may have lost commits of this run.
+    pub commits_lost_at: Option<Timestamp>,
 }
 
 /// Workflow tasks that failed or timed out in a row.

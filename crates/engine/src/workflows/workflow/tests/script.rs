@@ -142,8 +142,8 @@ impl Script {
                 let crashed = self.world.crash(back).map_err(Fault::Broken);
                 crashed.map(|()| String::new())
             }
-            "take-over" => {
-                self.world.taken_over = Some(self.world.now);
+            "lose-commits" => {
+                self.world.commits_lost_at = Some(self.world.now);
                 let crashed = self.world.crash(std::time::Duration::ZERO).map_err(Fault::Broken);
                 crashed.map(|()| String::new())
             }

@@ -39,6 +39,7 @@ impl Script {
         let input = match what.as_str() {
             "completes" => Input::WorkflowTaskCompleted(Box::new(WorkflowTaskCompleted {
                 token,
+                worker_started: words.flag("new-worker").then_some(self.world.now),
                 request: {
                     let mut request = commands::completion(words);
                     say_version(version.as_ref(), words, &mut request);

@@ -36,8 +36,8 @@ use crate::{Env, Namespace};
 
 pub(super) struct World {
     pub(super) now: Timestamp,
-    /// When the site last took over.
-    pub(super) taken_over: Option<Timestamp>,
+    /// When the database has last lost commits.
+    pub(super) commits_lost_at: Option<Timestamp>,
     /// How far `now` is ahead of the wall clock.
     pub(super) ahead: std::time::Duration,
     seed: u64,
@@ -122,7 +122,7 @@ impl World {
         Self {
             // 2024-01-01T00:00:00Z: a full minute, for crons.
             now: Timestamp(1_704_067_200_000_000_000),
-            taken_over: None,
+            commits_lost_at: None,
             ahead: std::time::Duration::ZERO,
             seed,
             task_id: 1000,
@@ -527,9 +527,7 @@ impl World {
             run.activity_offers.clear();
             run.claimed_offers.clear();
             server_came_back(&mut run.state, Downtime::restart(self.now));
-            if let Some(at) = self.taken_over {
-                workflow::site_took_over(&mut run.state, at);
-            }
+            workflow::note_lost_commits(&mut run.state, self.commits_lost_at);
             let effects = ready(&mut run.state, self.now);
             self.carry_out(index, None, effects, Vec::new());
             self.runs[index].check(self.now)?;

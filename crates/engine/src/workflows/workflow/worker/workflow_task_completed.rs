@@ -23,7 +23,7 @@ use crate::workflows::workflow::input::WorkflowTaskCompleted;
 use crate::workflows::workflow::record::{ChangeKind, Sticky};
 use crate::workflows::workflow::state::{State, TaskFailures};
 use crate::workflows::workflow::step::Step;
-use crate::workflows::workflow::{command, lost_site, started_task, update, versioning};
+use crate::workflows::workflow::{command, lost_commits, started_task, update, versioning};
 
 /// The size limit for the inputs of activities that the answer to a completion brings. Clients accept answers of 4 MB.
 const EAGER_ACTIVITIES_SIZE_MAX: usize = 2 << 20;
@@ -32,7 +32,7 @@ pub(crate) fn complete(
     step: &mut Step<'_>,
     completed: WorkflowTaskCompleted,
 ) -> Result<Reply, Rejection> {
-    let WorkflowTaskCompleted { token, request, nexus_endpoints, .. } = completed;
+    let WorkflowTaskCompleted { token, request, nexus_endpoints, worker_started } = completed;
     if !started_task::is_held(step.state, &token) {
         return Err(Rejection::WorkflowTaskNotFound);
     }
@@ -48,8 +48,10 @@ pub(crate) fn complete(
             Paged::Kept => return Ok(Reply::Done),
             Paged::TooLarge(bad) => return bad_command(step, bad, &identity),
         };
-    if step.state.volatile.cache_may_be_ahead && request.sticky_attributes.is_some() {
-        return lost_site::refuse_completion(step, &identity);
+    let sticky = asked_sticky(step, &request);
+    let may_remember = |at| lost_commits::may_remember(&request, worker_started, Timestamp(at));
+    if sticky.sound_after.is_some_and(may_remember) {
+        return lost_commits::refuse_completion(step, &identity, sticky);
     }
     let said = check_sequence(&request).and_then(|()| versioning::completed(&request))?;
     if heartbeat_expired(step, &request) {
@@ -73,7 +75,7 @@ pub(crate) fn complete(
         return Err(Rejection::WorkflowTaskNotFound);
     };
     step.state.volatile.failures = TaskFailures::default();
-    set_sticky(step, &request, worker_version.as_ref());
+    set_sticky(step, sticky, worker_version.as_ref());
     if directive_before != settled_directive(step.state) {
         // Done before the commands: the activities that they schedule go to the right place anyway.
         versioning::offer_activities_again(step);
@@ -260,29 +262,30 @@ fn record_completed(
 }
 
 /// Sticky attributes set stickiness. Without them it is cleared (docs/reference/behaviour.md#sticky-queues).
-fn set_sticky(
-    step: &mut Step<'_>,
-    request: &RespondWorkflowTaskCompletedRequest,
-    worker_version: Option<&Version>,
-) {
+fn asked_sticky(step: &Step<'_>, request: &RespondWorkflowTaskCompletedRequest) -> Sticky {
     let asked = request.sticky_attributes.as_ref().and_then(|sticky| {
         let queue = sticky.worker_task_queue.as_ref()?.name.clone();
         (!queue.is_empty()).then(|| Sticky {
+            sound_after: lost_commits::doubt(step.state, &queue).map(|lost_at| lost_at.0),
             queue,
             timeout: i64::try_from(duration(sticky.schedule_to_start_timeout.as_ref()).as_nanos())
                 .unwrap_or(i64::MAX),
         })
     });
+    asked.unwrap_or_default()
+}
+
+fn set_sticky(step: &mut Step<'_>, asked: Sticky, worker_version: Option<&Version>) {
     // A run that moves to another version does not stick to this worker.
     let asked =
-        asked.filter(|_| !versioning::leaves(step.state, worker_version)).unwrap_or_default();
+        if versioning::leaves(step.state, worker_version) { Sticky::default() } else { asked };
     let same = match &step.state.core.sticky {
         Some(now) => {
             *now.queue == asked.queue && i64::try_from(now.timeout.as_nanos()) == Ok(asked.timeout)
         }
         None => asked.queue.is_empty(),
     };
-    if !same {
+    if !same || asked.sound_after.is_some() {
         step.change(ChangeKind::Sticky(asked));
     }
 }

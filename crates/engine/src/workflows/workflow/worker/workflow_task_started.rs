@@ -5,7 +5,7 @@ use crate::machine::Reply;
 use crate::values::rejection::Rejection;
 use crate::workflows::workflow::input::StartWorkflowTask;
 use crate::workflows::workflow::step::Step;
-use crate::workflows::workflow::{started_task, versioning};
+use crate::workflows::workflow::{lost_commits, started_task, versioning};
 
 pub(crate) fn start(step: &mut Step<'_>, claim: &StartWorkflowTask) -> Result<Reply, Rejection> {
     let Some(task) = step.state.core.workflow_task.as_ref().filter(|_| step.state.is_open()) else {
@@ -14,7 +14,7 @@ pub(crate) fn start(step: &mut Step<'_>, claim: &StartWorkflowTask) -> Result<Re
     if task.scheduled_event_id != claim.scheduled_event_id || task.attempt != claim.attempt {
         return Err(Rejection::TaskGone);
     }
-    let is_cached = claim.sticky && !step.state.volatile.cache_may_be_ahead;
+    let is_cached = claim.sticky && !lost_commits::needs_whole_history(step.state);
     if let Some(started) = &task.started {
         // A claim that is delivered twice gets the same answer.
         if *started.request_id == claim.request_id {

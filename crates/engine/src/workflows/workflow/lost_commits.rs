@@ -1,0 +1,72 @@
+//! After a failover or a restore, a worker may have a run in its cache with events that the database has lost
+//! (docs/operate/failover.md#workers).
+//!
+//! The SDKs for Go and Java drop such a run when they get a whole history. The others skip the events whose ids they know, and go on
+//! with their wrong state. They only drop the run when the server refuses their completion. So the server does both. Any worker may
+//! have had the lost tasks, so it does that once for each worker, which it knows by its sticky queue.
+
+use std::time::Duration;
+
+use proto::temporal::api::enums::v1::WorkflowTaskFailedCause as Cause;
+use proto::temporal::api::history::v1::WorkflowTaskFailedEventAttributes;
+use proto::temporal::api::workflowservice::v1::RespondWorkflowTaskCompletedRequest;
+
+use super::record::{ChangeKind, Sticky};
+use super::started_task;
+use super::state::State;
+use super::step::Step;
+use crate::machine::Reply;
+use crate::values::rejection::Rejection;
+use crate::values::time::Timestamp;
+
+/// Nodes that still use an old primary can hand out its tasks for some time after a failover.
+const OVERLAP_MAX: Duration = Duration::from_secs(60);
+
+/// Tells a run when the database may last have lost commits.
+pub(crate) fn note_lost_commits(state: &mut State, at: Option<Timestamp>) {
+    state.volatile.commits_lost_at = at.filter(|at| state.core.start.time < state.own_time(*at));
+}
+
+/// The time of the loss, if the worker of this sticky queue may still have events that went with it.
+pub(super) fn doubt(state: &State, queue: &str) -> Option<Timestamp> {
+    state.volatile.commits_lost_at.filter(|at| !state.core.sound_caches.has(queue, *at))
+}
+
+/// Whether the worker of the run's sticky queue needs the whole history: its cache is in doubt, or it has just dropped the run.
+pub(super) fn needs_whole_history(state: &State) -> bool {
+    let core = &state.core;
+    let was_refused =
+        state.volatile.commits_lost_at.is_some() && core.workflow_task_problem.is_some();
+    was_refused || core.sticky.as_ref().is_some_and(|sticky| doubt(state, &sticky.queue).is_some())
+}
+
+/// Whether the sender of a completion can have a cache from before a loss. The small SDK forgets a run when its task ends.
+pub(super) fn may_remember(
+    request: &RespondWorkflowTaskCompletedRequest,
+    worker_started: Option<Timestamp>,
+    lost_at: Timestamp,
+) -> bool {
+    request.sdk_metadata.as_ref().is_none_or(|sdk| sdk.sdk_name != sdks::small::NAME)
+        && worker_started.is_none_or(|started| started < lost_at.after(OVERLAP_MAX))
+}
+
+/// Fails the started task instead of completing it. The next one goes to the same worker, because another would be refused, too.
+pub(super) fn refuse_completion(
+    step: &mut Step<'_>,
+    identity: &str,
+    sticky: Sticky,
+) -> Result<Reply, Rejection> {
+    // Also a transient task gets its events, because only a first attempt can go to a sticky queue.
+    let recorded = started_task::record(step).ok_or(Rejection::WorkflowTaskNotFound)?;
+    step.write(WorkflowTaskFailedEventAttributes {
+        scheduled_event_id: recorded.scheduled_event_id,
+        started_event_id: recorded.started_event_id,
+        cause: Cause::FailoverCloseCommand as i32,
+        identity: identity.to_owned(),
+        ..WorkflowTaskFailedEventAttributes::default()
+    });
+    step.change(ChangeKind::Sticky(sticky));
+    step.flush_buffer();
+    step.follow_ended_task(1);
+    step.refuse(Rejection::WorkflowTaskNotFound)
+}

@@ -1,0 +1,54 @@
+//! Reads and writes the [`Lineage`] of the database.
+
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+use super::connection::Connection;
+use super::failure::Failure;
+use super::own_notes::{self, LINEAGE};
+use crate::lineage::{Found, Lineage, Testimony};
+
+/// A promoted standby, a recovered backup and a snapshot of a disk have another start time. A restored dump has other files.
+/// The timeline would miss the last two, and hosted databases may withhold it.
+const INCARNATION: &str =
+    "concat(extract(epoch FROM pg_postmaster_start_time()), '/', pg_relation_filepath('meta'))";
+
+/// The columns for [`read`].
+pub(super) fn columns() -> String {
+    format!("{} AS lineage, {INCARNATION} AS incarnation", own_notes::read(LINEAGE))
+}
+
+/// The stored lineage, and the present incarnation.
+pub(super) fn read(row: &Row) -> Result<(Lineage, String), Failure> {
+    Ok((Lineage::parse(row.try_get("lineage")?).unwrap_or_default(), row.try_get("incarnation")?))
+}
+
+/// Adds what a node knows to the stored lineage, and returns the result.
+pub(super) async fn testify(
+    connection: &mut Connection,
+    testimony: Testimony<'_>,
+) -> Result<Lineage, Failure> {
+    let look = format!(
+        "SELECT ARRAY(SELECT id FROM nodes), (extract(epoch FROM clock_timestamp()) * 1e9)::bigint, {}",
+        columns()
+    );
+    let replace =
+        own_notes::write(LINEAGE) + " WHERE meta.value = convert_to($2, 'UTF8') RETURNING 1";
+    // Other nodes testify at the same time.
+    loop {
+        let row = connection.query_one(&look).await?;
+        let (stored, incarnation) = read(&row)?;
+        let found = Found { incarnation, members: row.try_get(0)?, now: row.try_get(1)? };
+        let next = stored.after(found, testimony);
+        let (new, old): (String, String) = (next.to_string(), row.try_get("lineage")?);
+        let bound = [(&new as _, Type::TEXT), (&old as _, Type::TEXT)];
+        if next == stored || !connection.query(&replace, &bound).await?.is_empty() {
+            if next.lost_at() > stored.lost_at() {
+                tracing::warn!(
+                    "the database has restarted, was replaced or was restored; if it may lack commits, workers must read their workflows anew (docs/operate/failover.md#workers)"
+                );
+            }
+            return Ok(next);
+        }
+    }
+}
