@@ -15,7 +15,7 @@ from pathlib import Path
 from own_server import free_port
 
 # PostgreSQL refuses to run as root.
-_OWNER = {"user": "nobody", "cwd": "/"} if os.getuid() == 0 else {}
+OWNER = {"user": "nobody", "cwd": "/"} if os.getuid() == 0 else {}
 _GUARD = 'read line; [ ! -e "$1/data/postmaster.pid" ] || "$0" stop -s -m immediate -D "$1/data"; rm -rf "$1"'
 # pg_rewind needs the hints, and the log since the last common checkpoint.
 _SETTINGS = """
@@ -65,20 +65,20 @@ class Postgres:
 
     def _reserve(self):
         self.folder = tempfile.mkdtemp(prefix="steadfast-postgres-")
-        if _OWNER:
-            shutil.chown(self.folder, _OWNER["user"])
+        if OWNER:
+            shutil.chown(self.folder, OWNER["user"])
         self.guard = subprocess.Popen(
             ["sh", "-c", _GUARD, program("pg_ctl"), self.folder],
             stdin=subprocess.PIPE,
             start_new_session=True,
-            **_OWNER,
+            **OWNER,
         )
         self.port, self.data = free_port(), f"{self.folder}/data"
 
     def _run(self, name, *arguments):
         command = [program(name), *arguments, "-D", self.data]
         done = subprocess.run(
-            command, check=False, capture_output=True, text=True, **_OWNER
+            command, check=False, capture_output=True, text=True, **OWNER
         )
         assert done.returncode == 0, f"{name}: {done.stderr}"
 

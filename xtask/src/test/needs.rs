@@ -85,6 +85,8 @@ pub(super) const HAPROXY: Need =
 pub(super) const JQ: Need = need("jq", "command -v jq", system("jq", "jq"));
 pub(super) const OPENSSL: Need =
     need("openssl", "command -v openssl", system("openssl", "openssl"));
+pub(super) const PATRONI: Need =
+    need("patroni", "command -v patroni", system("patroni python3-etcd", "patroni"));
 pub(super) const PGBOUNCER: Need =
     need("pgbouncer", "command -v pgbouncer", system("pgbouncer", "pgbouncer"));
 pub(super) const PROMETHEUS: Need = need(
@@ -109,6 +111,7 @@ pub(super) const ACTIONLINT: Need =
     need("actionlint", "command -v actionlint", Source::Conda("actionlint=1.7.12"));
 pub(super) const CARGO_DENY: Need =
     need("cargo-deny", "cargo deny --version", Source::Conda("cargo-deny=0.19.0"));
+pub(super) const ETCD: Need = need("etcd", "command -v etcd", Source::Conda("etcd=3.4.16"));
 pub(super) const HELM: Need =
     need("helm", "command -v helm", Source::Conda("kubernetes-helm=4.2.0"));
 pub(super) const SEAWEEDFS: Need =

@@ -114,6 +114,8 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run --server --reference python tests/reference/cli/compare.py"),
     suite("agents", Nightly, Test, &[POSTGRES, CHROMIUM],
         "tests/run pytest tests/agents -n 2"),
+    suite("patroni", Nightly, Test, &[LINUX, POSTGRES, PATRONI, ETCD],
+        "tests/run pytest tests/patroni"),
     suite("small-sdk-bun", Nightly, Test, &[TEMPORAL],
         "tests/run clients/workflows/test/bun clients/workflows/test/*.test.js clients/workflows/test/services/*.test.js"),
     suite("cluster/wire", Nightly, Test, &[POSTGRES, TEMPORAL, OPENSSL],
