@@ -41,6 +41,7 @@ use std::time::Duration;
 use clap::Parser;
 
 use crate::plant::Plant;
+use crate::simulation::Setup;
 use crate::trace::Kind;
 
 /// A seed needs about a second without optimisation.
@@ -64,28 +65,36 @@ struct Arguments {
     /// Simulates two sites. Even seeds take over with a guard, and odd ones hand over.
     #[arg(long)]
     sites: bool,
-    /// With --seed: makes a mistake on purpose. Some seeds with a cold store must then fail.
+    /// An operator promotes standbys that lack the last commits, and resets workflows.
+    #[arg(long, conflicts_with = "sites")]
+    failovers: bool,
+    /// With --seed: makes a mistake on purpose. Some seeds must then fail.
     #[arg(long, requires = "seed")]
     plant: Option<Plant>,
 }
 
 fn main() -> ExitCode {
-    let Arguments { seeds, first, seed, outline, sites, plant } = Arguments::parse();
+    let Arguments { seeds, first, seed, outline, sites, failovers, plant } = Arguments::parse();
     if !cfg!(target_os = "linux") {
         println!("the simulation needs Linux, because it replaces functions of its C library");
         return ExitCode::FAILURE;
     }
     plant.into_iter().for_each(Plant::set);
+    let setup = match (sites, failovers) {
+        (true, _) => Setup::TwoSites,
+        (_, true) => Setup::Failovers,
+        _ => Setup::OneSite,
+    };
     let has_passed = match seed {
-        Some(seed) => run_one(seed, sites, outline),
-        None => seeds::run(first..first.saturating_add(seeds), sites),
+        Some(seed) => run_one(seed, setup, outline),
+        None => seeds::run(first..first.saturating_add(seeds), setup.flag()),
     };
     if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn run_one(seed: u64, has_sites: bool, is_outline: bool) -> bool {
+fn run_one(seed: u64, setup: Setup, is_outline: bool) -> bool {
     os::limit_processor_time(PROCESSOR_TIME_MAX);
-    let Ok(trace) = std::thread::spawn(move || simulation::run(seed, has_sites)).join() else {
+    let Ok(trace) = std::thread::spawn(move || simulation::run(seed, setup)).join() else {
         println!("the simulation itself has panicked");
         return false;
     };

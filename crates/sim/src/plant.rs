@@ -10,6 +10,8 @@ pub(crate) enum Plant {
     NoReadBack,
     /// The keeper sees no pointers.
     BlindKeeper,
+    /// With --failovers: the shards do not hear that the database has lost commits.
+    UnnoticedLoss,
 }
 
 impl Plant {

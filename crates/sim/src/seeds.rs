@@ -24,9 +24,9 @@ pub(crate) fn count_line(name: &str, count: u64) -> String {
     format!("{COUNT_PREFIX}{count:9} {name}")
 }
 
-/// Returns whether all seeds have passed.
-pub(crate) fn run(seeds: Range<u64>, has_sites: bool) -> bool {
-    let (began, flag) = (Instant::now(), has_sites.then_some("--sites"));
+/// Returns whether all seeds have passed. Each gets the `flag`.
+pub(crate) fn run(seeds: Range<u64>, flag: Option<&str>) -> bool {
+    let began = Instant::now();
     let (seeds, totals) = (Shared::new(seeds), Shared::new(Totals::default()));
     let next = || seeds.lock().next().filter(|_| totals.lock().failed.len() < FAILURES_MAX);
     std::thread::scope(|scope| {

@@ -10,11 +10,11 @@ use crate::bucket::ColdStore;
 use crate::cluster::{Cluster, NODES};
 use crate::database::Database;
 use crate::faults::{self, STORM};
-use crate::scheduler::{self, Millis, timeout};
+use crate::scheduler::{self, Millis, sleep, timeout};
 use crate::shared::Shared;
 use crate::sites::Sites;
 use crate::trace::{self, Trace};
-use crate::workload::{Aging, Probe, Workload};
+use crate::workload::{Accounts, Aging, Probe, Workload};
 use crate::{chance, os, scenarios};
 
 /// How long the new site gets new work after a take-over.
@@ -48,17 +48,39 @@ enum Keeping {
     Cold,
 }
 
+/// Which databases a seed has.
+#[derive(Clone, Copy)]
+pub(crate) enum Setup {
+    OneSite,
+    TwoSites,
+    /// One site with an asynchronous standby.
+    Failovers,
+}
+
+impl Setup {
+    pub(crate) fn flag(self) -> Option<&'static str> {
+        match self {
+            Self::OneSite => None,
+            Self::TwoSites => Some("--sites"),
+            Self::Failovers => Some("--failovers"),
+        }
+    }
+}
+
 /// Call this on a new thread, once in a process: tokio and `uuid` have counters for the whole process.
-pub(crate) fn run(seed: u64, has_sites: bool) -> Trace {
+pub(crate) fn run(seed: u64, setup: Setup) -> Trace {
     os::seed(seed);
     chance::seed(seed);
     trace::begin();
     let subjects = SUBJECTS[(seed % SUBJECTS.len() as u64) as usize];
     let keeping = KEEPING[(seed % KEEPING.len() as u64) as usize];
-    match has_sites {
-        true if seed.is_multiple_of(2) => scheduler::run(take_over(subjects)),
-        true => scheduler::run(hand_over(subjects)),
-        false => scheduler::run(one_site(subjects, keeping, seed.is_multiple_of(GENTLE_EVERY))),
+    match setup {
+        Setup::Failovers => scheduler::run(failovers()),
+        Setup::TwoSites if seed.is_multiple_of(2) => scheduler::run(take_over(subjects)),
+        Setup::TwoSites => scheduler::run(hand_over(subjects)),
+        Setup::OneSite => {
+            scheduler::run(one_site(subjects, keeping, seed.is_multiple_of(GENTLE_EVERY)))
+        }
     }
     trace::end()
 }
@@ -82,6 +104,40 @@ async fn one_site(subjects: &'static [Subject], keeping: Keeping, is_gentle: boo
     };
     let aging = (keeping != Keeping::ForLong).then(|| Aging::new(&cluster));
     simulate(&cluster, subjects, is_gentle, aging, storm).await;
+}
+
+/// Beside the faults, an operator promotes standbys that lack the last commits, and resets workflows.
+async fn failovers() {
+    let cluster = Cluster::on(Database::with_standby(), None);
+    (0..NODES).for_each(|node| cluster.start(node));
+    let accounts = Accounts::new(&cluster);
+    let promote = async {
+        while scheduler::now() < STORM {
+            sleep(chance::within(3_000..8_000)).await;
+            // The clocks must be able to tell the runs that have started before it.
+            let after = scheduler::clock_error() + chance::within(0..1_000);
+            cluster.database.fail_over(chance::one_of(&[0, 100, 1_000, 2_500]), after).await;
+        }
+    };
+    let reset = async {
+        while scheduler::now() < STORM {
+            sleep(chance::within(0..8_000)).await;
+            accounts.reset_any().await;
+        }
+    };
+    let all = async {
+        tokio::join!(
+            promote,
+            reset,
+            accounts.pay(2 * STORM),
+            faults::cause(Arc::clone(&cluster), STORM)
+        );
+        accounts.close().await;
+    };
+    if timeout(2 * STORM + RECOVERY_MAX, all).await.is_none() {
+        trace::problem("the faults are over, but the workflows do not end");
+    }
+    check_store(&cluster);
 }
 
 /// All checks hold as with one site, so a hand-over loses and doubles nothing.

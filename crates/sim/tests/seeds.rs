@@ -39,6 +39,13 @@ fn a_take_over_and_a_hand_over_keep_the_guarantees() {
 
 #[test]
 #[ignore = "slow"]
+fn results_follow_from_their_histories_after_failovers() {
+    let summary = simulate(&["--failovers", "--seeds", "2"]);
+    assert!(summary.contains("completions refused after a loss"), "{summary}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn a_seed_repeats_exactly() {
     // The first has all scenarios and a cold store, and the second has many workflows.
     let traces = ["4", "5"].map(|seed| {
@@ -139,19 +146,35 @@ mod nightly {
 
     #[test]
     #[ignore = "slow"]
+    fn only_a_loss_that_goes_unnoticed_falsifies_a_result() {
+        let summary = simulate(&["--failovers", "--seeds", SEEDS]);
+        for reached in
+            ["failovers that lose commits", "failovers that lose nothing", "resets by the operator"]
+        {
+            assert!(summary.contains(reached), "no {reached} in:\n{summary}");
+        }
+        let plant = ["--failovers", "--plant", "unnoticed-loss"];
+        assert!((0..20).any(|seed| finds(seed, &plant, "but its history gives")));
+    }
+
+    fn finds(seed: u32, arguments: &[&str], problem: &str) -> bool {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_steadfast-sim"));
+        command.args(["--outline", "--seed", &seed.to_string()]).args(arguments);
+        let output = command.output().unwrap();
+        !output.status.success() && String::from_utf8_lossy(&output.stdout).contains(problem)
+    }
+
+    #[test]
+    #[ignore = "slow"]
     fn the_checks_of_cold_runs_find_planted_mistakes() {
         for (plant, problem) in [
             ("no-read-back", "cannot be read from"),
             ("blind-keeper", "is retired, and a pointer names it"),
         ] {
-            let finds = |seed: u32| {
-                let mut command = Command::new(env!("CARGO_BIN_EXE_steadfast-sim"));
-                command.args(["--outline", "--plant", plant, "--seed", &seed.to_string()]);
-                let output = command.output().unwrap();
-                !output.status.success()
-                    && String::from_utf8_lossy(&output.stdout).contains(problem)
-            };
-            assert!((1..60).step_by(3).any(finds), "{plant}");
+            assert!(
+                (1..60).step_by(3).any(|seed| finds(seed, &["--plant", plant], problem)),
+                "{plant}"
+            );
         }
     }
 }

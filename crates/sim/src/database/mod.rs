@@ -24,10 +24,10 @@ pub(crate) use self::closed_runs::{ARCHIVED, BRIEF, ClosedRuns, RETENTION};
 pub(crate) use self::node_store::NodeStore;
 pub(crate) use self::pair::Pair;
 use self::tables::Tables;
-use crate::chance;
 use crate::network::{Endpoint, Host, Network};
 use crate::scheduler::{self, ClockError, Millis, ProcessId, sleep};
 use crate::shared::Shared;
+use crate::{chance, trace};
 
 pub(crate) struct Database {
     /// Within its site.
@@ -56,6 +56,27 @@ impl Database {
             tables: Shared::default(),
             patience: chance::one_of(&[0, 500, 5_000]),
         })
+    }
+
+    /// For one site, which can [fail over](Self::fail_over).
+    pub(crate) fn with_standby() -> Arc<Self> {
+        let database = Self::start(None);
+        database.tables.lock().has_standby = true;
+        database
+    }
+
+    /// Kills the database, and later promotes a standby that was `lag` behind.
+    pub(crate) async fn fail_over(&self, lag: Millis, after: Millis) {
+        let lost = self.tables.lock().go_back(scheduler::now().saturating_sub(lag));
+        trace::outline(format_args!(
+            "the database dies; a standby without {lost} changes follows in {after} ms"
+        ));
+        trace::count(if lost > 0 {
+            "failovers that lose commits"
+        } else {
+            "failovers that lose nothing"
+        });
+        self.restart(after).await;
     }
 
     pub(crate) fn site_name(&self) -> Option<&str> {

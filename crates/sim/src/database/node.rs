@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use store::lineage::{Lineage, Testimony};
 use store::site::{Site, Wait};
 use store::{Lease, Member, StoreError, View};
 use tokio::sync::watch;
@@ -36,6 +37,7 @@ pub(super) struct Status {
     /// Also if its site may not work any more.
     pub(super) is_fenced: watch::Sender<bool>,
     pub(super) standing: Standing,
+    pub(super) lineage: Shared<Lineage>,
     /// How many it has tried to commit.
     pub(super) batches: Shared<u64>,
 }
@@ -72,10 +74,11 @@ impl Node {
             site.map_or(Ok(()), |site| tables.admit(&site, other.as_ref()))?;
             trace::outline(format_args!("{name} joins"));
             let (at, lasts) = (scheduler::now(), millis(Lease::FIRST));
+            let lineage = tables.testify(Testimony::Nothing);
             tables.members.insert(id, MemberRow { name, commits: 0, at, lasts });
-            Ok::<(), Wait>(())
+            Ok::<_, Wait>(lineage)
         });
-        joined.await.map_err(unavailable)?.map_err(unavailable)?;
+        let lineage = Shared::new(joined.await.map_err(unavailable)?.map_err(unavailable)?);
         let (lease, standing) = (Shared::new(Lease::new(now)), Standing::new(now));
         let (view, is_fenced, batches) = Default::default();
         Ok(Self {
@@ -87,6 +90,7 @@ impl Node {
                 view,
                 is_fenced,
                 standing,
+                lineage,
                 batches,
             }),
             commits: 0,
@@ -115,12 +119,21 @@ impl Node {
                 break result;
             }
         };
+        if seen.revision < self.status.view.borrow().revision {
+            return Err(self.end_after_loss());
+        }
         let view = self.view(seen);
         self.status.view.send_replace(Arc::new(view));
         Ok(())
     }
 
-    fn view(&mut self, Seen { members, owners, revision, site }: Seen) -> View {
+    fn end_after_loss(&self) -> StoreError {
+        self.status.is_fenced.send_replace(true);
+        unavailable("the database has lost commits")
+    }
+
+    fn view(&mut self, Seen { members, owners, revision, lineage, site }: Seen) -> View {
+        *self.status.lineage.lock() = lineage;
         self.status.note_site(site);
         let before = std::mem::take(&mut self.leases);
         let member = |(id, row, left): (Uuid, MemberRow, Millis)| {
@@ -147,9 +160,13 @@ impl Node {
         // The real store knows the result of a statement whose answer is lost, because it reads before it writes.
         let (statement, result) = (Shared::new(Some(statement)), Shared::new(None));
         // The number of the commit, when it was sent, and the guard that it has read.
-        let counted = Shared::new(None);
+        let counted = Shared::<Option<(u64, Instant, Option<Duration>)>>::default();
         let is_acknowledged = loop {
             let connection = self.connected().await?;
+            // A failover has undone it. The real store sends it again, but a statement of the model runs only once.
+            if counted.lock().is_some_and(|(number, ..)| (self.commits + number) % 2 == 1) {
+                return Err(self.end_after_loss());
+            }
             if result.lock().is_some() {
                 trace::count("commits that got through without an answer");
                 break false;
@@ -207,8 +224,11 @@ impl Node {
             }
             let Status { id, ref database, endpoint, .. } = *self.status;
             let connection = database.connect();
-            match database.query(endpoint, connection, move |tables| tables.settle(id)).await {
-                Ok(Some(commits)) => {
+            let (commits, known) = (self.commits, self.status.lineage.lock().clone());
+            let settle = move |tables: &mut Tables| tables.settle(id, commits, &known);
+            match database.query(endpoint, connection, settle).await {
+                Ok(Some((commits, lineage))) => {
+                    *self.status.lineage.lock() = lineage;
                     (self.commits, self.connection) = (commits, Some(connection));
                     self.reconnected_at = Some(Instant::now());
                 }

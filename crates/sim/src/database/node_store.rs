@@ -23,6 +23,7 @@ use super::node_packs::NodePacks;
 use super::tables::Change;
 use super::writer::{Item, Reply, Request, Writer};
 use crate::network::Endpoint;
+use crate::plant::Plant;
 
 #[derive(Clone)]
 pub(crate) struct NodeStore {
@@ -122,6 +123,10 @@ impl Membership for NodeStore {
 
     fn hand_over(&self, shards: Vec<u32>, to: Uuid) -> StoreFuture<()> {
         self.tell(Request::HandOver { shards, to })
+    }
+
+    fn commits_lost_at(&self) -> Option<i64> {
+        self.status.lineage.lock().lost_at().filter(|_| !Plant::UnnoticedLoss.is_set())
     }
 }
 

@@ -61,7 +61,7 @@ impl Pair {
             while let Some(transaction) =
                 from.lock().next_in_log(scheduler::now().saturating_sub(lag))
             {
-                to.lock().replay(transaction);
+                to.lock().replay(&transaction);
             }
             sleep(chance::within(1..PAUSE)).await;
         }

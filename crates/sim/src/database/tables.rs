@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{FutureExt as _, TryFutureExt as _};
+use store::lineage::{Found, Lineage, Testimony};
 use store::site::{self, Site};
 use store::{Batch, Bytes, Lease, Member, MemoryStore, Store, StoreError, StoreFuture};
 use tokio::time::Instant;
@@ -26,6 +27,9 @@ pub(super) struct Tables {
     /// `None` if the cluster has only one site.
     pub(super) site: Option<Site>,
     pub(super) is_standby: bool,
+    /// Whether it keeps its whole log, for a standby of the same site.
+    pub(super) has_standby: bool,
+    lineage: Lineage,
     /// What the statement that runs has done to the data.
     changes: Vec<Change>,
     /// The transactions that the other site's database has not got.
@@ -37,7 +41,7 @@ pub(super) struct Tables {
 /// A write of the data. A standby repeats it.
 pub(super) type Change = Box<dyn Fn(&dyn Store) -> StoreFuture<u64> + Send>;
 
-type SmallTables = (BTreeMap<Uuid, MemberRow>, BTreeMap<u32, ShardRow>, Option<Site>);
+type SmallTables = (BTreeMap<Uuid, MemberRow>, BTreeMap<u32, ShardRow>, Option<Site>, Lineage);
 
 pub(super) struct Transaction {
     time: Millis,
@@ -66,6 +70,7 @@ pub(super) struct Seen {
     pub(super) members: Vec<(Uuid, MemberRow, Millis)>,
     pub(super) owners: BTreeMap<u32, Uuid>,
     pub(super) revision: u64,
+    pub(super) lineage: Lineage,
     pub(super) site: Option<Site>,
 }
 
@@ -90,8 +95,21 @@ impl Tables {
 
     pub(super) fn change(&mut self, change: Change) -> Result<u64, StoreError> {
         let result = self.data(&change);
-        self.changes.extend(self.site.is_some().then_some(change));
+        self.changes.extend(self.has_log().then_some(change));
         result
+    }
+
+    fn has_log(&self) -> bool {
+        self.site.is_some() || self.has_standby
+    }
+
+    /// Becomes a standby that has replayed the log up to a time. Returns how many changes of the data that loses.
+    pub(super) fn go_back(&mut self, to: Millis) -> usize {
+        let (kept, lost): (VecDeque<_>, _) = self.log.drain(..).partition(|it| it.time <= to);
+        *self = Self { has_standby: true, ..Self::default() };
+        kept.iter().for_each(|transaction| self.replay(transaction));
+        self.log = kept;
+        lost.iter().map(|transaction| transaction.changes.len()).sum()
     }
 
     pub(super) fn run<T>(&mut self, statement: impl FnOnce(&mut Self) -> T) -> T {
@@ -120,10 +138,11 @@ impl Tables {
 
     /// Puts a statement into the log, if it has changed anything.
     fn end_statement(&mut self) {
-        if self.site.is_none() || self.is_standby {
+        if !self.has_log() || self.is_standby {
             return;
         }
-        let small = (self.members.clone(), self.shards.clone(), self.site.clone());
+        let small =
+            (self.members.clone(), self.shards.clone(), self.site.clone(), self.lineage.clone());
         if !self.changes.is_empty() || self.logged.as_ref() != Some(&small) {
             self.logged = Some(small.clone());
             let changes = std::mem::take(&mut self.changes);
@@ -136,9 +155,9 @@ impl Tables {
         self.log.front().is_some_and(|it| it.time <= time).then(|| self.log.pop_front()).flatten()
     }
 
-    pub(super) fn replay(&mut self, Transaction { changes, small, .. }: Transaction) {
+    pub(super) fn replay(&mut self, Transaction { changes, small, .. }: &Transaction) {
         changes.iter().for_each(|change| drop(self.data(change)));
-        (self.members, self.shards, self.site) = small;
+        (self.members, self.shards, self.site, self.lineage) = small.clone();
     }
 
     /// The first part of each commit.
@@ -159,10 +178,32 @@ impl Tables {
     }
 
     /// Adds 2 to a member's number, so that no statement of its old connection is accepted any more.
-    pub(super) fn settle(&mut self, id: Uuid) -> Option<u64> {
-        let row = self.members.get_mut(&id)?;
-        (row.commits, row.at) = (row.commits + 2, scheduler::now());
-        Some(row.commits)
+    /// `None` if its row is gone, or lacks some of its `commits`.
+    pub(super) fn settle(
+        &mut self,
+        id: Uuid,
+        commits: u64,
+        known: &Lineage,
+    ) -> Option<(u64, Lineage)> {
+        let (number, testimony) = match self.members.get_mut(&id) {
+            Some(row) if row.commits >= commits => {
+                (row.commits, row.at) = (row.commits + 2, scheduler::now());
+                (Some(row.commits), Testimony::Kept(id))
+            }
+            Some(_) => (None, Testimony::Lost),
+            None => (None, Testimony::Gone(known)),
+        };
+        number.zip(Some(self.testify(testimony)))
+    }
+
+    pub(super) fn testify(&mut self, testimony: Testimony<'_>) -> Lineage {
+        let found = Found {
+            incarnation: self.started_at.unwrap_or(0).to_string(),
+            members: self.members.keys().copied().collect(),
+            now: scheduler::wall_time().cast_signed() * 1_000_000,
+        };
+        self.lineage = self.lineage.after(found, testimony);
+        self.lineage.clone()
     }
 
     pub(super) fn look(&self) -> Seen {
@@ -176,6 +217,7 @@ impl Tables {
             members: self.members.iter().map(|(id, row)| (*id, row.clone(), left(row))).collect(),
             owners: self.shards.iter().map(|(shard, row)| (*shard, row.owner)).collect(),
             revision: registry.map_or(0, |changes| changes.revision),
+            lineage: self.lineage.clone(),
             site: self.site.clone(),
         }
     }

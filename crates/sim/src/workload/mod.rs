@@ -4,8 +4,11 @@
 //! - [`shared_ids`]: requests that compete for a few workflow ids. [`probes`]: starts that show what a take-over loses.
 //! - [`ledger`]: what all of them have heard. [`verify`] compares it with the histories.
 //! - [`aging`]: runs that expire. [`cold_runs`]: the operator of a cold store, and its checks.
+//! - [`accounts`], [`caching_worker`]: the workflows and workers of seeds with failovers.
 
+mod accounts;
 mod aging;
+mod caching_worker;
 mod cold_runs;
 mod ledger;
 mod plan;
@@ -24,6 +27,7 @@ use proto::temporal::api::workflowservice::v1::*;
 use tokio::task::JoinSet;
 use tonic::Code;
 
+pub(crate) use self::accounts::Accounts;
 pub(crate) use self::aging::Aging;
 use self::ledger::Ledger;
 pub(crate) use self::probes::Probe;

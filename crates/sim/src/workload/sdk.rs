@@ -67,6 +67,18 @@ impl Sdk {
         workflow_id: &str,
         run_id: &str,
     ) -> Option<Vec<HistoryEvent>> {
+        let read = self.try_history(workflow_id, run_id).await;
+        read.inspect_err(|status| {
+            unexpected::<GetWorkflowExecutionHistoryRequest>(workflow_id, status)
+        })
+        .ok()
+    }
+
+    pub(super) async fn try_history(
+        &self,
+        workflow_id: &str,
+        run_id: &str,
+    ) -> Result<Vec<HistoryEvent>, Status> {
         let mut request = GetWorkflowExecutionHistoryRequest {
             namespace: self.namespace.clone(),
             execution: client::parts::execution(workflow_id, run_id),
@@ -74,10 +86,10 @@ impl Sdk {
         };
         let mut events = Vec::new();
         loop {
-            let page = self.must(workflow_id, &request).await?;
+            let page = self.call(workflow_id, &request).await?;
             events.extend(page.history.unwrap_or_default().events);
             if page.next_page_token.is_empty() {
-                return Some(events);
+                return Ok(events);
             }
             request.next_page_token = page.next_page_token;
         }
