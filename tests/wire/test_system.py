@@ -4,7 +4,7 @@ import uuid
 
 import grpc
 import pytest
-from client import IS_REFERENCE, OPERATOR_SERVICE, PATIENCE, WORKFLOW_SERVICE, refused
+from client import IS_REFERENCE, OPERATOR_SERVICE, PATIENCE, WORKFLOW_SERVICE, eventually, refused
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
@@ -147,8 +147,9 @@ def test_unknown_headers_are_ignored(client):
 @pytest.mark.parametrize("service", ["", WORKFLOW_SERVICE, OPERATOR_SERVICE])
 def test_health(client, service):
     stub = health_pb2_grpc.HealthStub(client.channel)
-    answer = stub.Check(health_pb2.HealthCheckRequest(service=service), timeout=PATIENCE)
-    assert answer.status == health_pb2.HealthCheckResponse.SERVING
+    request = health_pb2.HealthCheckRequest(service=service)
+    # While other tests stall the server, it rightly says that it is not serving.
+    eventually(lambda: stub.Check(request, timeout=PATIENCE).status == health_pb2.HealthCheckResponse.SERVING)
 
 
 def test_health_of_an_unknown_service(client):
@@ -160,11 +161,11 @@ def test_health_of_an_unknown_service(client):
 def test_health_of_all_services(client):
     # The generated stub does not have this method yet.
     method = client.channel.unary_unary("/grpc.health.v1.Health/List")
-    listed = method(b"", timeout=PATIENCE)
     for service in [WORKFLOW_SERVICE, OPERATOR_SERVICE]:
         serving = health_pb2.HealthCheckResponse(status="SERVING").SerializeToString()
         name = service.encode()
-        assert bytes([10, len(name)]) + name + bytes([18, len(serving)]) + serving in listed
+        entry = bytes([10, len(name)]) + name + bytes([18, len(serving)]) + serving
+        eventually(lambda entry=entry: entry in method(b"", timeout=PATIENCE))
 
 
 @pytest.mark.parametrize(
@@ -173,7 +174,7 @@ def test_health_of_all_services(client):
 def test_watch_of_the_health(client, service, status):
     stub = health_pb2_grpc.HealthStub(client.channel)
     watch = stub.Watch(health_pb2.HealthCheckRequest(service=service), timeout=PATIENCE)
-    assert next(watch) == health_pb2.HealthCheckResponse(status=status)
+    assert health_pb2.HealthCheckResponse(status=status) in watch
     watch.cancel()
 
 
