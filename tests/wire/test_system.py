@@ -4,9 +4,10 @@ import uuid
 
 import grpc
 import pytest
-from client import IS_REFERENCE, OPERATOR_SERVICE, PATIENCE, WORKFLOW_SERVICE, eventually, refused
+from client import IS_REFERENCE, OPERATOR_SERVICE, PATIENCE, WORKFLOW_SERVICE, refused
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
+from own_server import started
 
 TRUE = [
     "signal_and_query_header",
@@ -144,12 +145,21 @@ def test_unknown_headers_are_ignored(client):
 # -- health and reflection -------------------------------------------------------------------------
 
 
+@pytest.fixture
+def idle(client):
+    """Other tests can stall our shared server for longer than its probe waits."""
+    if IS_REFERENCE:
+        yield client
+        return
+    with started([]) as server:
+        yield server.client
+
+
 @pytest.mark.parametrize("service", ["", WORKFLOW_SERVICE, OPERATOR_SERVICE])
-def test_health(client, service):
-    stub = health_pb2_grpc.HealthStub(client.channel)
-    request = health_pb2.HealthCheckRequest(service=service)
-    # While other tests stall the server, it rightly says that it is not serving.
-    eventually(lambda: stub.Check(request, timeout=PATIENCE).status == health_pb2.HealthCheckResponse.SERVING)
+def test_health(idle, service):
+    stub = health_pb2_grpc.HealthStub(idle.channel)
+    answer = stub.Check(health_pb2.HealthCheckRequest(service=service), timeout=PATIENCE)
+    assert answer.status == health_pb2.HealthCheckResponse.SERVING
 
 
 def test_health_of_an_unknown_service(client):
@@ -158,23 +168,23 @@ def test_health_of_an_unknown_service(client):
         stub.Check(health_pb2.HealthCheckRequest(service="no.such.Service"), timeout=PATIENCE)
 
 
-def test_health_of_all_services(client):
+def test_health_of_all_services(idle):
     # The generated stub does not have this method yet.
-    method = client.channel.unary_unary("/grpc.health.v1.Health/List")
+    method = idle.channel.unary_unary("/grpc.health.v1.Health/List")
+    listed = method(b"", timeout=PATIENCE)
     for service in [WORKFLOW_SERVICE, OPERATOR_SERVICE]:
         serving = health_pb2.HealthCheckResponse(status="SERVING").SerializeToString()
         name = service.encode()
-        entry = bytes([10, len(name)]) + name + bytes([18, len(serving)]) + serving
-        eventually(lambda entry=entry: entry in method(b"", timeout=PATIENCE))
+        assert bytes([10, len(name)]) + name + bytes([18, len(serving)]) + serving in listed
 
 
 @pytest.mark.parametrize(
     "service, status", [(WORKFLOW_SERVICE, "SERVING"), ("no.such.Service", "SERVICE_UNKNOWN")]
 )
-def test_watch_of_the_health(client, service, status):
-    stub = health_pb2_grpc.HealthStub(client.channel)
+def test_watch_of_the_health(idle, service, status):
+    stub = health_pb2_grpc.HealthStub(idle.channel)
     watch = stub.Watch(health_pb2.HealthCheckRequest(service=service), timeout=PATIENCE)
-    assert health_pb2.HealthCheckResponse(status=status) in watch
+    assert next(watch) == health_pb2.HealthCheckResponse(status=status)
     watch.cancel()
 
 
