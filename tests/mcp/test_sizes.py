@@ -20,8 +20,8 @@ def test_a_batch_gets_an_answer_for_each_of_its_requests(server):
         return request("POST", "/mcp", batch, {"Content-Type": "application/json"}, address=server.http_address)
 
     ask, tell = {"jsonrpc": "2.0", "method": "tools/list"}, {"jsonrpc": "2.0", "method": "notifications/initialized"}
-    answers = post([{**ask, "id": 1}, tell, 7, {**ask, "id": 2}]).json
-    assert [(it.get("id"), "result" in it) for it in answers] == [(1, True), (None, False), (2, True)]
+    answers = post([{**ask, "id": 1}, tell, 7, {**ask, "id": 2}, {"id": 3}]).json
+    assert [(it.get("id"), "result" in it) for it in answers] == [(1, True), (None, False), (2, True), (3, False)]
     assert [post(batch).status for batch in ([tell], [tell] * 101)] == [202, 400]
 
 

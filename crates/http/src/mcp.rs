@@ -73,7 +73,9 @@ async fn answer_batch(service: Service, head: Parts, batch: Vec<&RawValue>) -> R
         if response.status() != StatusCode::ACCEPTED {
             let body =
                 to_bytes(Body::new(response.into_body()), usize::MAX).await.unwrap_or_default();
-            answers.push(serde_json::from_slice(&body).unwrap_or_else(|_| invalid_request(&body)));
+            answers.push(
+                serde_json::from_slice(&body).unwrap_or_else(|_| invalid_request(message, &body)),
+            );
         }
     }
     if answers.is_empty() {
@@ -82,9 +84,10 @@ async fn answer_batch(service: Service, head: Parts, batch: Vec<&RawValue>) -> R
     ([(CONTENT_TYPE, "application/json")], Value::Array(answers).to_string()).into_response()
 }
 
-fn invalid_request(why: &[u8]) -> Value {
+fn invalid_request(message: &RawValue, why: &[u8]) -> Value {
+    let message: Value = serde_json::from_str(message.get()).unwrap_or_default();
     let error = json!({ "code": -32600, "message": String::from_utf8_lossy(why) });
-    json!({ "jsonrpc": "2.0", "id": null, "error": error })
+    json!({ "jsonrpc": "2.0", "id": message.get("id"), "error": error })
 }
 
 /// Clients of this protocol ask their user for a credential after 401, and not after 403.
