@@ -34,15 +34,21 @@ impl Replays {
         }
         let size = |it: &StreamMessage| it.encoded_len() + ENTRY_BYTES * (1 + it.metadata.len());
         let bytes = asked.id.len() + messages.iter().map(size).sum::<usize>();
-        if self.bytes + bytes > BYTES_MAX {
-            *self = Self::default();
-            return;
-        }
         let replay = self.by_producer.entry(asked.id.clone()).or_default();
         replay.next_sequence += 1;
         replay.messages.extend(messages.iter().map(detached));
         replay.bytes += bytes;
         self.bytes += bytes;
+        while self.bytes > BYTES_MAX
+            && let Some(largest) = self.largest()
+        {
+            self.forget(&largest);
+        }
+    }
+
+    fn largest(&self) -> Option<String> {
+        let (id, _) = self.by_producer.iter().max_by_key(|(_, replay)| replay.bytes)?;
+        Some(id.clone())
     }
 
     /// The messages of all appends before this one, if they have just been repeated.
@@ -67,4 +73,26 @@ fn detached(message: &StreamMessage) -> StreamMessage {
         *bytes = Bytes::copy_from_slice(bytes);
     }
     copy
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_replay_does_not_evict_a_small_one() {
+        let append = |id: &str, sequence| StreamProducer {
+            id: id.to_owned(),
+            sequence: Some(sequence),
+            ..Default::default()
+        };
+        let message =
+            |bytes| StreamMessage { data: vec![0_u8; bytes].into(), ..Default::default() };
+        let mut replays = Replays::default();
+        replays.note(&append("small", 0), &[message(10)]);
+        replays.note(&append("large", 0), &[message(BYTES_MAX)]);
+        assert_eq!(replays.before(&append("small", 1)), Some(&[message(10)][..]));
+        assert_eq!(replays.before(&append("large", 1)), None);
+        assert!(replays.bytes() <= BYTES_MAX);
+    }
 }
