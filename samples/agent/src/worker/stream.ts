@@ -72,8 +72,8 @@ export class StreamWriter {
       const { status, text } = await send().catch((error: Error) => ({ status: 503, text: String(error.cause ?? error) }));
       if (status < 300) return;
       const message = `${method} ${this.url} has failed: ${text}`;
-      // The stream is full.
-      if (status === 413) throw ApplicationFailure.nonRetryable(message, 'StreamError');
+      // The request is invalid, it lacks a key, or the stream is full.
+      if ([400, 401, 413].includes(status)) throw ApplicationFailure.nonRetryable(message, 'StreamError');
       // After a refusal, a new attempt can write again. If one has taken over already, the server ignores this failure.
       if ((status < 500 && status !== 429) || repeats === REPEATS) throw ApplicationFailure.retryable(message, 'StreamError');
       await sleep(500, undefined, { signal: Context.current().cancellationSignal });
