@@ -117,6 +117,17 @@ def test_a_retry_applies_to_what_the_preview_has_shown(shop, count):
     assert rpc(shop, "StartBulkAction", {"action": RETRY}, job_id="it").status == 409
 
 
+def test_a_removal_leaves_a_job_that_got_its_text_after_the_preview(shop):
+    late, *_ = jobs(shop, "addMany", jobs=[{"data": "ham"}] + [{"data": "spam"}] * 101)["ids"]
+    action = {"verb": "VERB_REMOVE", "jobQueue": "mail", "jobStates": ["JOB_STATE_WAITING"], "filter": {"text": "spam"}}
+    snapshot = preview(shop, action)["snapshot"]
+    jobs(shop, "changeData", id=late, data="no spam")
+    start(shop, action, snapshot)
+    assert ended(shop) == (101, 0, 0)
+    assert [job["id"] for job in jobs(shop, "list", state="waiting")["jobs"]] == [late]
+    assert preview(shop, action)["count"] == "1"
+
+
 def test_a_removal_leaves_the_jobs_that_workers_have_taken(shop):
     jobs(shop, "addMany", jobs=[{"name": "send"}] * 300 + [{"name": "send", "priority": 3}] * 2 + [{"name": "send", "delayMs": HOUR_MS}] * 3)
     drain = {"verb": "VERB_REMOVE", "jobQueue": "mail", "jobStates": ["JOB_STATE_WAITING", "JOB_STATE_PRIORITIZED"]}
@@ -222,6 +233,27 @@ def test_a_cancellation_leaves_the_runs_that_got_its_error_after_the_preview(sho
     start(shop, cancel, snapshot)
     assert ended(shop) == (100, 0, 1)
     assert [run["id"] for run in runs(shop, "other-f", "RUNNING", 1)] == [shop.run_of(late)["run_id"]]
+
+
+def test_a_cancellation_leaves_a_run_that_has_missed_its_app_only_after_the_preview(shop, site):
+    wait = {"id": "a", "op": "WaitForEvent", "name": "go", "opts": {"event": "go", "timeout": "1h"}}
+    site.answers = [(206, "application/json", json.dumps([wait]).encode(), ("x-inngest-sdk", "js"))]
+    answer(shop.request("POST", "/fn/register", registration(site.url)))
+    shop.send("f")
+    [late] = runs(shop, "other-f", "RUNNING", 1)
+    eventually(lambda: shop.api(f"function-runs/{late['id']}")["run"].get("steps"), PATIENCE)
+    site.shutdown()
+    site.server_close()
+    shop.send_all([{"name": "f", "data": {}}] * 101)
+    cancel = {"verb": "VERB_CANCEL", "functionId": "other-f", "onlyStuck": True}
+    eventually(lambda: preview(shop, cancel).get("count") == "101", PATIENCE, every=0.2)
+    shown = preview(shop, cancel)
+    shop.send("go")
+    eventually(lambda: preview(shop, cancel)["count"] == "102", PATIENCE, every=0.2)
+    shop.api(f"function-runs/{shown['sample'][0]['id']}/cancel", {})
+    start(shop, cancel, shown["snapshot"])
+    assert ended(shop) == (100, 0, 1)
+    assert [run["id"] for run in runs(shop, "other-f", "RUNNING", 1)] == [late["id"]]
 
 
 def test_other_nodes_take_over_the_actions_of_one_that_is_killed(cluster, tmp_path):

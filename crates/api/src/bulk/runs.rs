@@ -9,9 +9,7 @@ use engine::workflows::batch::bulk::{leads_to_stuck, status_word};
 use prose::search::Needle;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::bulk_action::Verb;
-use proto::steadfast::api::v1::{
-    BulkTarget, FunctionAttempt, FunctionRun, FunctionRunStatus, WorkFilter,
-};
+use proto::steadfast::api::v1::{BulkTarget, FunctionRun, FunctionRunStatus, WorkFilter};
 use tonic::Code;
 use uuid::Uuid;
 
@@ -230,20 +228,28 @@ impl Selection {
             return Ok(false);
         }
         let run = self.describe_run(id).await?.unwrap_or_default();
+        if run.status() != FunctionRunStatus::Running {
+            return Ok(false);
+        }
         let attempts = || run.steps.iter().flat_map(|step| &step.attempts).chain(&run.attempts);
-        let is_late = |attempt: &FunctionAttempt| {
-            attempt.end_time.is_some_and(|end| Timestamp::from_proto(&end).0 > self.snapshot.time)
+        let is_late = |time: Option<proto::Timestamp>| {
+            time.is_some_and(|time| Timestamp::from_proto(&time).0 > self.snapshot.time)
         };
         let is_new = |matches: &dyn Fn(&str) -> bool| {
             let matching = attempts().filter(|it| matches(&error_text(it.error_json.as_bytes())));
-            matching.map(is_late).min() == Some(true)
+            let of_attempts = matching.map(|it| is_late(it.end_time)).min();
+            of_attempts.unwrap_or_else(|| is_late(run.blocked_time) || !matches(&run.error))
         };
         let is_error = |found: &str| error.matches_error(found) || form_of(found) == filter.error;
         let has_text =
-            text.is_in(&run.id) || text.is_in(&run.event_name) || text.is_in_json(&run.events_json);
+            [&run.id, &run.event_name, &run.event_id].into_iter().any(|it| text.is_in(it))
+                || text.is_in_json(&run.events_json);
+        let was_stuck = run.is_stuck
+            && !is_late(run.blocked_time)
+            && !attempts().any(|it| leads_to_stuck(it) && is_late(it.end_time));
         Ok((!error.is_empty() && is_new(&is_error))
             || (!has_text && is_new(&|found| text.is_in(found)))
-            || (self.action.only_stuck && attempts().filter(|it| leads_to_stuck(it)).any(is_late)))
+            || (self.action.only_stuck && !was_stuck))
     }
 }
 

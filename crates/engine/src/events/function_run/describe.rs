@@ -82,6 +82,7 @@ impl State {
             event_id: listed.event_id,
             error: listed.error,
             is_stuck: listed.is_stuck,
+            blocked_time: self.blocked_since().and_then(time),
             attempts: without_step.map(describe_attempt).collect(),
             rerun_of: self.start().rerun_of.clone(),
             parent_run_id: parent.map(|step| step.run_id.clone()).unwrap_or_default(),

@@ -89,6 +89,16 @@ impl State {
         self.trouble().is_some_and(|trouble| trouble.stuck.is_some())
     }
 
+    /// Since when it is stuck, if its own attempts are not the cause.
+    pub(super) fn blocked_since(&self) -> Option<i64> {
+        let (calls, mut reports) = (self.stored.calls.values(), self.stored.reports.values());
+        match self.trouble()?.stuck? {
+            Reason::AppUnreachable => calls.map(|call| call.unreachable_since).find(|it| *it > 0),
+            Reason::WaitsForChild => reports.find(|report| report.is_stuck).map(|it| it.since),
+            _ => None,
+        }
+    }
+
     /// The step that invokes a function, unless the run has trouble of its own. One whose run is stuck comes first.
     pub(crate) fn awaited_step(&self) -> Option<&FunctionStep> {
         let stuck = self.stored.reports.values().find(|report| report.is_stuck);
@@ -179,15 +189,17 @@ pub(super) fn keep_up(step: &mut Step<'_>, before: Option<Trouble>) {
             number,
             is_stuck: is.is_some(),
             error,
+            since: 0,
         })));
     }
 }
 
-pub(super) fn hear(step: &mut Step<'_>, report: Box<Report>) {
+pub(super) fn hear(step: &mut Step<'_>, mut report: Box<Report>) {
     let (state, id) = (&*step.state, &report.to.step_id);
-    if state.open_step(id).is_some()
-        && state.stored.reports.get(id).is_none_or(|known| known.number < report.number)
-    {
+    let known = state.stored.reports.get(id);
+    if state.open_step(id).is_some() && known.is_none_or(|known| known.number < report.number) {
+        let same = known.filter(|it| it.is_stuck && form_of(&it.error) == form_of(&report.error));
+        report.since = same.map_or(step.time().0, |known| known.since);
         step.change(ChangeKind::Reported(report));
     }
 }

@@ -50,6 +50,7 @@ impl Transaction<'_> {
     pub(super) fn change_data(&mut self, change: &ChangeData) -> Decided<()> {
         let mut job = self.job(&change.id)?;
         job.data.clone_from(&change.data);
+        job.stored.data_position = self.next_position(job.queue);
         self.save(&mut job);
         Ok(())
     }

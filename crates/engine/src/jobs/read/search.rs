@@ -88,6 +88,13 @@ impl<'s> Wanted<'s> {
                 || !error.is_empty() && form_of(error) == self.search.error)
     }
 
+    /// Whether the text may be in the job only since the snapshot that the caller has named.
+    fn has_later_data(&self, stored: &StoredJob) -> bool {
+        self.search.snapshot.is_some()
+            && !self.text.is_empty()
+            && stored.data_position > self.position
+    }
+
     fn has_text(&self, job: &Job) -> bool {
         [&*job.id, &job.name, job.error()].into_iter().any(|text| self.text.is_in(text))
             || job.data.as_ref().is_some_and(|data| self.text.is_in_json(&data.text))
@@ -275,8 +282,9 @@ impl<'r> Reader<'r> {
         &mut self,
         keys: Keys,
         wanted: &Wanted<'_>,
-        kept: Vec<(u64, StoredJob)>,
+        mut kept: Vec<(u64, StoredJob)>,
     ) -> Read<Vec<Job>> {
+        kept.retain(|(_, stored)| !wanted.has_later_data(stored));
         let search = wanted.search;
         let numbers = Vec::from_iter(kept.iter().map(|(number, _)| *number));
         let jobs = self.with_large_values(keys, kept.into_iter().map(Some).collect())?;
