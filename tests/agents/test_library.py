@@ -14,11 +14,11 @@ from deadlines import responsive
 from members import RepeatingClient
 from own_server import Server
 from readers import Reader, Site
-from temporalio import workflow
+from temporalio import activity, workflow
 from temporalio.api.common.v1 import Payload
 from temporalio.client import Client
 from temporalio.common import RawValue, RetryPolicy
-from temporalio.contrib.workflow_streams import WorkflowStream, WorkflowStreamState
+from temporalio.contrib.workflow_streams import WorkflowStream, WorkflowStreamClient, WorkflowStreamState
 from temporalio.exceptions import ApplicationError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
@@ -191,6 +191,47 @@ async def test_an_offset_that_is_not_of_the_stream_is_refused(site, run):
     await run.handle.terminate()
     await run.start()
     assert (entry["data"], site.get(run.id, offset=entry["offset"]).status, site.entries(run.id)) == ("a", 410, [])
+
+
+@workflow.defn
+class Answers:
+    def __init__(self):
+        self.stream = WorkflowStream()
+
+    @workflow.run
+    async def run(self):
+        await workflow.execute_activity("answer", start_to_close_timeout=timedelta(hours=1))
+        await workflow.wait_condition(lambda: False)
+
+
+async def test_a_reset_keeps_the_messages_of_a_client_in_the_workers_process(site):
+    client, id_, answers, interrupted = await Client.connect(site.address), uuid.uuid4().hex, ["yes", "no"], asyncio.Event()
+
+    @activity.defn
+    async def answer():
+        async with WorkflowStreamClient.from_within_activity() as stream:
+            stream.topic("chat").publish(answers.pop(0))
+        await interrupted.wait()
+
+    async def read_until(last):
+        items = []
+        async for it in WorkflowStreamClient.create(client, id_).subscribe(result_type=str):
+            items.append(it.data)
+            if it.data == last:
+                break
+        return items
+
+    options = {"workflow_runner": UnsandboxedWorkflowRunner(), "debug_mode": True}
+    async with Worker(client, task_queue=id_, workflows=[Answers], activities=[answer], **options):
+        await client.start_workflow(Answers.run, id=id_, task_queue=id_, task_timeout=timedelta(minutes=2))
+        await read_until("yes")
+        async with WorkflowStreamClient.create(client, id_) as stream:
+            stream.topic("chat").publish("really?")
+        interrupted.set()
+        site.call("ResetWorkflowExecution", workflow_execution={"workflow_id": id_}, workflow_task_finish_event_id=4, request_id=id_)
+        assert await read_until("no") == ["yes", "really?", "no"]
+        entries = await asyncio.to_thread(site.entries, id_)
+        assert [it.get("data", "mark") for it in entries] == ["yes", "really?", "mark", "no"]
 
 
 async def test_a_cold_run_with_chunks_is_read(tmp_path):

@@ -1,11 +1,14 @@
 """Work runs again without a higher attempt. Its writers use the attempt as their epoch, and each answer begins with the same word."""
 
+import base64
+
 import commands as c
 import pytest
-from client import HOUR, application_failure, seconds, values_of
+from client import HOUR, application_failure, payload, seconds
 from http_api import post
 from scene import Scene, reset
 from streams import Stream
+from temporalio.api.common.v1 import Payload
 
 WRONG, RIGHT = ["Well", "your", "refund"], ["Well", "no"]
 MARKED = [*WRONG, "mark", *RIGHT]
@@ -140,16 +143,69 @@ def test_a_local_activity_outlasts_a_heartbeat_and_runs_again_after_a_failed_tas
     assert story(stream) == MARKED
 
 
-def test_a_reset_does_not_publish_again_what_its_dropped_activities_have_published(w):
-    w.begin(c.activity())
+def publish(w, publisher, sequence=1, identity="worker"):
+    """Publishes the publisher's id to Workflow Streams."""
+    item = {"topic": "t", "data": base64.b64encode(Payload(**payload(publisher)).SerializeToString()).decode()}
+    w.signal(PUBLISH, {"items": [item], "publisher_id": publisher, "sequence": sequence}, identity=identity)
+
+
+def published(server, w):
+    entries = Stream(server, f"workflows/{w.id}").request(view="entries").json
+    return [("mark", entry["producer"]) if entry.get("retry") else entry["data"] for entry in entries]
+
+
+def test_a_reset_keeps_all_that_was_published_and_marks_its_dropped_activity(server, w):
+    w.start()
+    publish(w, "early client")
+    w.step(c.activity())
     task = w.poll_activity(identity="worker")
-    w.signal(PUBLISH, "token", identity="worker")
-    w.signal(PUBLISH, "of a client", identity="client")
-    w.signal("progress", "no token", identity="worker")
+    publish(w, "activity")
+    publish(w, "early client", 2)
+    publish(w, "late client")
     w.complete_activity(task)
-    w.signal(PUBLISH, "of no activity", identity="worker")
-    inputs = [values_of(event.workflow_execution_signaled_event_attributes.input) for event in w.events(reset(w, 4))]
-    assert list(filter(None, inputs)) == [["of a client"], ["no token"], ["of no activity"]]
+    publish(w, "late client", 2)
+    reset(w, 5)
+    kept = ["early client", "activity", "early client", "late client", "late client"]
+    assert published(server, w) == [*kept, ("mark", "activity")]
+
+
+@pytest.mark.parametrize(("identity", "named"), [("worker", []), ("other process", [("mark", "activity")])])
+def test_a_mark_does_not_name_a_client_that_has_published_beside_an_activity(server, w, identity, named):
+    w.begin(c.activity())
+    w.poll_activity(identity="worker")
+    publish(w, "activity")
+    publish(w, "client", identity=identity)
+    reset(w, 4)
+    publish(w, "rerun")
+    assert published(server, w) == ["activity", "client", *named, ("mark", None), "rerun"]
+
+
+def test_a_reset_into_an_activity_marks_what_it_copies(server, w):
+    w.begin(c.activity())
+    w.poll_activity(identity="worker")
+    publish(w, "activity")
+    task = w.step()
+    publish(w, "activity", 2)
+    reset(w, task.started_event_id + 1, reset_reapply_exclude_types=["RESET_REAPPLY_EXCLUDE_TYPE_SIGNAL"])
+    assert published(server, w) == ["activity", ("mark", "activity")]
+
+
+def test_a_reset_marks_the_activities_of_later_runs(server, w):
+    w.begin(c.continue_as_new())
+    publish(w, "client")
+    w.step(c.activity())
+    w.poll_activity(identity="worker")
+    publish(w, "activity")
+    reset(w, 4)
+    assert published(server, w) == ["client", "activity", ("mark", "activity")]
+
+
+@pytest.mark.parametrize(("work", "marks"), [(c.marker("core_local_activity"), [("mark", None)]), (c.marker("core_patch"), [])], ids=["local activity", "patch"])
+def test_a_mark_names_nobody_if_no_publisher_fits_the_dropped_work(server, w, work, marks):
+    w.begin(work)
+    publish(w, "anybody")
+    reset(w, 4)
+    assert published(server, w) == ["anybody", *marks]
 
 
 def test_a_reset_opens_the_stream_that_its_dropped_activity_has_closed(w, stream):

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
-use proto::temporal::api::history::v1::HistoryEvent;
+use proto::temporal::api::history::v1::{History, HistoryEvent};
 use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
 use uuid::Uuid;
 
@@ -20,6 +20,7 @@ use crate::values::limits::Limits;
 use crate::values::rejection::Rejection;
 use crate::workflows::workflow::record::ChangeKind;
 use crate::workflows::workflow::{self, Record, ResetInput};
+use crate::workflows::workflow_stream::Reruns;
 
 /// How many records a journal had when it was read.
 #[derive(Clone, Debug)]
@@ -40,6 +41,7 @@ pub struct Reset {
     last: JournalSeen,
     /// The size of the events from other runs that the new run takes over, in bytes.
     taken_over: usize,
+    reruns: Reruns,
 }
 
 /// The result of a reset. All of it is committed together.
@@ -74,8 +76,17 @@ impl Reset {
     /// The caller must add the journal of `base` next.
     pub fn new(request: Box<ResetWorkflowExecutionRequest>, base: JournalSeen) -> Self {
         let (inputs, successors, waiting) = (Vec::new(), Vec::new(), Vec::new());
-        let input = ResetInput { request, base: Vec::new(), inputs, successors, waiting };
-        Self { input, base: base.run_id, last: base, taken_over: 0 }
+        let reruns =
+            Reruns::new(request.workflow_task_finish_event_id, workflow::takes_signals(&request));
+        let input = ResetInput {
+            request,
+            base: Vec::new(),
+            inputs,
+            successors,
+            waiting,
+            stream_marks: None,
+        };
+        Self { input, base: base.run_id, last: base, taken_over: 0, reruns }
     }
 
     /// The run to reset.
@@ -122,6 +133,11 @@ impl Reset {
     }
 
     fn add_record(&mut self, mut record: Record) -> Result<(), Rejection> {
+        let history = History::decode(record.history.clone())
+            .map_err(|error| Rejection::Internal(format!("a record does not decode: {error}")))?;
+        for event in &history.events {
+            self.reruns.see(event);
+        }
         if self.last.run_id == self.base {
             // No limit counts progress, and the new run gets none of it.
             record.changes.retain(|it| !matches!(it.kind, Some(ChangeKind::ActivityHeartbeat(_))));
@@ -200,7 +216,7 @@ impl Reset {
     /// # Errors
     /// The run cannot be reset to this event.
     pub fn carry_out(
-        self,
+        mut self,
         base: &Execution,
         current: Option<&Execution>,
         now: &mut Now,
@@ -214,6 +230,11 @@ impl Reset {
         if let Some(run_id) = base.was_reset_by(request_id).or_else(opened_before) {
             return Ok(ResetOutcome { run_id, steps: Vec::new(), new_run: None });
         }
+        for event in base.buffered_events().chain(&self.input.waiting) {
+            self.reruns.see(event);
+        }
+        let other = current.filter(|run| run.run_id != base.run_id);
+        self.input.stream_marks = self.reruns.marks(other.into_iter().chain([base])).map(Box::new);
         let outcome = workflow::reset(base, current, self.input, now, env)?;
         Ok(ResetOutcome {
             run_id: outcome.new_run.state.run_id,

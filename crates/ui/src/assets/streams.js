@@ -72,7 +72,8 @@ class Blocks {
       const writer = this.#writers.get(block);
       if (writer && writer.producer === producer && writer.attempt < attempt) block.classList.add("failed");
     }
-    this.add("mark", `Attempt ${attempt} of ${producer?.slice(0, 100)} begins. Its earlier attempts have failed.`);
+    const retry = producer && `Attempt ${attempt} of ${producer.slice(0, 100)} begins. Its earlier attempts have failed.`;
+    this.add("mark", retry || "Work runs again, and may repeat earlier messages.");
   }
 
   /// Makes a change, and keeps the end in sight unless the visitor has scrolled away from it.

@@ -95,6 +95,8 @@ pub enum Learned {
 pub struct Log {
     pub(super) signaled: Vec<Digest>,
     pub(super) batches: Vec<Batch>,
+    /// The marks of resets, by their indexes in `signaled`, each with its publisher. The library's log does not have them.
+    pub(super) marks: BTreeMap<usize, String>,
     pub(super) own: Vec<Own>,
     /// The library's offsets of the items that the run has begun with.
     pub(super) carried_in: Range<u64>,
@@ -221,6 +223,11 @@ impl Log {
     fn take_signal(&mut self, event: &HistoryEvent) {
         let signal = self.signals_taken;
         self.signals_taken += 1;
+        for publisher in wire::marks(event).unwrap_or_default() {
+            self.text_size += publisher.len();
+            self.marks.insert(self.signaled.len(), publisher);
+            self.signaled.push(Digest::default());
+        }
         match wire::published(event) {
             Ok(batch) => self.take_batch(signal, batch, event.event_time),
             Err(Unreadable::Encoded) => self.encoded_signals += 1,
@@ -312,7 +319,7 @@ impl Log {
     }
 
     fn take_count(&mut self, count: Option<u64>, signaled: u64) -> Learned {
-        let known = self.own_end() + self.signaled.len() as u64;
+        let known = self.own_end() + (self.signaled.len() - self.marks.len()) as u64;
         self.library = match count {
             Some(count) if count > known => self.offer(self.next_offset(), signaled),
             Some(_) => Library::Counts,
@@ -427,7 +434,7 @@ impl Log {
             + self.batches.capacity() * size_of::<Batch>()
             + self.polled.capacity() * size_of::<(Range<u64>, Place)>()
             + self.own.capacity() * size_of::<Own>()
-            + self.publishers.len() * 2 * size_of::<(String, i64)>()
+            + (self.publishers.len() + self.marks.len()) * 2 * size_of::<(String, i64)>()
             + self.text_size
             + self.signaled_bodies.size()
             + self.own_bodies.size()

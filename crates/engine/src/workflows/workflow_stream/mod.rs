@@ -6,6 +6,7 @@
 //! - `wire`: the library's JSON. `offset`: where a reader is. `head`: what the state of a run says.
 //! - `log`: what is known of a run's items. `align`: tells own items from the others. `page`: what a reader gets next.
 //! - `bodies`: the items that are in memory. `pace`: when to ask a worker. `poll`: how to ask one that needs an update.
+//! - `reruns`: which publishers a reset marks.
 
 mod align;
 mod bodies;
@@ -15,6 +16,7 @@ mod offset;
 mod pace;
 mod page;
 mod poll;
+mod reruns;
 #[cfg(test)]
 mod tests;
 mod wire;
@@ -26,4 +28,5 @@ pub use self::offset::{Offset, Position, RunName};
 pub use self::pace::Pace;
 pub use self::page::{Page, PageSize, Rest, retry_mark};
 pub use self::poll::Poll;
+pub(crate) use self::reruns::Reruns;
 pub use self::wire::{POLL, PUBLISH, count_query, items_query, shows_stream};

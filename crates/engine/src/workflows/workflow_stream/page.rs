@@ -140,6 +140,11 @@ impl Log {
     }
 
     fn signaled_entry(&self, index: usize, fetched: &Fetched) -> Result<StreamEntry, Rest> {
+        if let Some(id) = self.marks.get(&index).cloned() {
+            // The messages of a publisher have the attempt 0.
+            let producer = Some(StreamProducer { id, attempt: 1, ..StreamProducer::default() });
+            return Ok(StreamEntry { producer, ..StreamEntry::default() });
+        }
         let batch = &self.batches[self.batches.partition_point(|batch| batch.items.end <= index)];
         let elsewhere = batch.place.map_or(Rest::Held, Rest::InHistory);
         let item = self.item(&self.signaled[index], fetched).ok_or(elsewhere)?;

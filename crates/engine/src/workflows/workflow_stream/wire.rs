@@ -6,20 +6,23 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use prost::Message as _;
-use proto::temporal::api::common::v1::{Payload, Payloads};
-use proto::temporal::api::history::v1::HistoryEvent;
+use proto::temporal::api::common::v1::{Header, Payload, Payloads};
 use proto::temporal::api::history::v1::history_event::Attributes;
+use proto::temporal::api::history::v1::{HistoryEvent, WorkflowExecutionSignaledEventAttributes};
 use proto::temporal::api::query::v1::WorkflowQuery;
 use ring::digest::{Context, SHA256};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-pub use crate::workflows::workflow::PUBLISH;
+use crate::machine::failure::SERVER_IDENTITY;
 
+pub const PUBLISH: &str = "__temporal_workflow_stream_publish";
 /// The name of an update in all SDKs. Only Python's also answers it as a query.
 pub const POLL: &str = "__temporal_workflow_stream_poll";
 const COUNT: &str = "__temporal_workflow_stream_offset";
+/// The field of a signal's header with the publishers that a reset has marked.
+const MARKS: &str = "steadfast-marks";
 
 const ENCODING: &str = "encoding";
 const JSON: &[u8] = b"json/plain";
@@ -133,6 +136,28 @@ pub(super) fn published(event: &HistoryEvent) -> Result<Published, Unreadable> {
     Ok(Published { publisher, sequence, is_damaged: items.len() < count, items })
 }
 
+/// A batch without items, because the library's subscribers would take a mark for a message.
+pub(super) fn signal_with_marks(publishers: &[&str]) -> Attributes {
+    let batch = json_payload(r#"{"items":[],"publisher_id":"","sequence":0}"#.to_owned());
+    let fields = [(MARKS.to_owned(), json_payload(json!(publishers).to_string()))].into();
+    Attributes::WorkflowExecutionSignaledEventAttributes(WorkflowExecutionSignaledEventAttributes {
+        signal_name: PUBLISH.to_owned(),
+        input: Some(Payloads { payloads: vec![batch] }),
+        header: Some(Header { fields }),
+        identity: SERVER_IDENTITY.to_owned(),
+        ..WorkflowExecutionSignaledEventAttributes::default()
+    })
+}
+
+/// The publishers in a [`signal_with_marks`].
+pub(super) fn marks(event: &HistoryEvent) -> Option<Vec<String>> {
+    let Some(Attributes::WorkflowExecutionSignaledEventAttributes(signal)) = &event.attributes
+    else {
+        return None;
+    };
+    serde_json::from_slice(&signal.header.as_ref()?.fields.get(MARKS)?.data).ok()
+}
+
 fn input_of(event: &HistoryEvent) -> Option<&Payloads> {
     match event.attributes.as_ref()? {
         Attributes::WorkflowExecutionSignaledEventAttributes(a) => a.input.as_ref(),
@@ -207,12 +232,12 @@ pub fn items_query(from: u64) -> WorkflowQuery {
 }
 
 pub(super) fn poll_arguments(from: u64) -> Payloads {
-    let argument = Payload {
-        metadata: [(ENCODING.to_owned(), Bytes::from_static(JSON))].into(),
-        data: format!(r#"{{"topics":[],"from_offset":{from}}}"#).into(),
-        ..Payload::default()
-    };
-    Payloads { payloads: vec![argument] }
+    Payloads { payloads: vec![json_payload(format!(r#"{{"topics":[],"from_offset":{from}}}"#))] }
+}
+
+fn json_payload(text: String) -> Payload {
+    let metadata = [(ENCODING.to_owned(), Bytes::from_static(JSON))].into();
+    Payload { metadata, data: text.into(), ..Payload::default() }
 }
 
 /// The answer to [`items_query`] or a poll, and whether the library has more.

@@ -7,7 +7,7 @@ pub(crate) mod pause_workflow;
 pub(crate) mod request_cancel;
 pub(crate) mod reset;
 pub(crate) mod reset_activity;
-pub(crate) mod reset_reapply;
+mod reset_reapply;
 pub(crate) mod reset_sticky;
 pub(crate) mod signal;
 pub(crate) mod start;

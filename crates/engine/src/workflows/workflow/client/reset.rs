@@ -25,10 +25,7 @@ use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
 use uuid::Uuid;
 
 use super::activity_selection::offer_if_ready;
-use super::reset_reapply::{
-    Excluded, activity_workers, answered_operation, is_published_by, is_taken_over, reapply,
-    without_output,
-};
+use super::reset_reapply::{Excluded, answered_operation, is_taken_over, reapply};
 use super::{terminate, update_workflow_options};
 use crate::Env;
 use crate::machine::failure::SERVER_IDENTITY;
@@ -65,6 +62,8 @@ pub struct ResetInput {
     pub successors: Vec<HistoryEvent>,
     /// What waits in the buffer of the last of them; empty when there is none.
     pub waiting: Vec<HistoryEvent>,
+    /// The signal that tells the readers of Workflow Streams which work runs again.
+    pub stream_marks: Option<Box<Attributes>>,
 }
 
 /// What a reset does. All of it is committed together.
@@ -109,7 +108,7 @@ fn open(
     now: &mut Now,
     env: Env<'_>,
 ) -> Result<NewRun, Rejection> {
-    let ResetInput { request, base: records, inputs, successors, waiting } = input;
+    let ResetInput { request, base: records, inputs, successors, waiting, stream_marks } = input;
     let finish = request.workflow_task_finish_event_id;
     if finish <= 1 || finish > last_visible(base) {
         return Err(Rejection::invalid(
@@ -143,12 +142,11 @@ fn open(
     if !excluded.everything {
         // A closed run buffers what it still hears of its Nexus operations.
         let own_waiting = base.buffered_events().cloned();
-        let workers = activity_workers(&tail, current.into_iter().chain([base]));
-        let pending = step.state.activities.len();
-        let own = without_output(tail.into_iter().chain(own_waiting), &workers, pending);
-        reapply(&mut step, own, true, &excluded);
-        let later = successors.into_iter().chain(waiting);
-        reapply(&mut step, later.filter(|it| !is_published_by(it, &workers)), false, &excluded);
+        reapply(&mut step, tail.into_iter().chain(own_waiting), true, &excluded);
+        reapply(&mut step, successors.into_iter().chain(waiting), false, &excluded);
+    }
+    if let Some(signal) = stream_marks {
+        step.write(*signal);
     }
     carry_out_post_operations(&mut step, request.post_reset_operations)?;
     // They may have ended while no run of this workflow was open.
@@ -174,6 +172,10 @@ pub(crate) fn taken_over(
     let mut events = decode(history)?;
     events.retain(|event| is_taken_over(event, &excluded));
     Ok(events)
+}
+
+pub(crate) fn takes_signals(request: &ResetWorkflowExecutionRequest) -> bool {
+    excluded(request).is_ok_and(|excluded| !excluded.signals)
 }
 
 /// The ids of the endpoints that the new run would ask to start a Nexus operation: those whose answers it neither copies nor takes over.

@@ -1,21 +1,14 @@
 //! What happened after the point of a reset and is not to be lost: signals, updates, changes of options, results of
 //! children and of Nexus operations (docs/reference/behaviour.md#reset). Cancel requests and closes are not taken over.
 
-use std::collections::BTreeSet;
-
-use proto::temporal::api::enums::v1::EventType;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes as A;
 
 use crate::values::ids::EventId;
 use crate::workflows::workflow::record::ChangeKind;
-use crate::workflows::workflow::state::State;
 use crate::workflows::workflow::state::outbox::OutboxEntry;
 use crate::workflows::workflow::step::{Extras, Step};
 use crate::workflows::workflow::update::{readmitted, update_stage};
-
-/// The signal by which activities and clients publish to Temporal's Workflow Streams.
-pub const PUBLISH: &str = "__temporal_workflow_stream_publish";
 
 /// What the caller does not want to be taken over.
 pub(super) struct Excluded {
@@ -39,46 +32,6 @@ pub(super) fn is_taken_over(event: &HistoryEvent, excluded: &Excluded) -> bool {
         Some(A::WorkflowExecutionOptionsUpdatedEventAttributes(_)) => true,
         _ => false,
     }
-}
-
-/// The identities of the workers that had activities among these events, or have them in these runs.
-pub(super) fn activity_workers<'s>(
-    events: &[HistoryEvent],
-    runs: impl Iterator<Item = &'s State>,
-) -> BTreeSet<String> {
-    let ended = events.iter().filter_map(|event| match &event.attributes {
-        Some(A::ActivityTaskStartedEventAttributes(started)) => Some(started.identity.clone()),
-        _ => None,
-    });
-    let pending = runs.flat_map(|run| run.activities.iter()).flat_map(|(_, activity)| {
-        activity.started.iter().map(|started| &started.identity).chain([&activity.last_identity])
-    });
-    ended.chain(pending.map(ToString::to_string)).filter(|it| !it.is_empty()).collect()
-}
-
-pub(super) fn is_published_by(event: &HistoryEvent, workers: &BTreeSet<String>) -> bool {
-    matches!(&event.attributes, Some(A::WorkflowExecutionSignaledEventAttributes(signal))
-        if signal.signal_name == PUBLISH && workers.contains(&signal.identity))
-}
-
-/// Leaves out what these workers have published while an activity was pending: it runs again, and publishes again. So many are
-/// `pending` before the first event.
-pub(super) fn without_output(
-    events: impl Iterator<Item = HistoryEvent>,
-    workers: &BTreeSet<String>,
-    mut pending: usize,
-) -> impl Iterator<Item = HistoryEvent> {
-    events.filter(move |event| {
-        match event.event_type() {
-            EventType::ActivityTaskScheduled => pending += 1,
-            EventType::ActivityTaskCompleted
-            | EventType::ActivityTaskFailed
-            | EventType::ActivityTaskTimedOut
-            | EventType::ActivityTaskCanceled => pending = pending.saturating_sub(1),
-            _ => {}
-        }
-        pending == 0 || !is_published_by(event, workers)
-    })
 }
 
 /// Records events once more. Ids of initiated events mean something only in the run that was reset, `own`.

@@ -347,6 +347,7 @@ impl World {
                 .collect::<Result<_, _>>()?,
             inputs: Vec::new(),
             waiting,
+            stream_marks: None,
             request: Box::new(request),
         };
         let env = Env {
