@@ -170,6 +170,35 @@ async def test_neither_a_reset_nor_an_early_update_gets_around_a_rule(shop):
         update.cancel()
 
 
+def test_the_reset_of_an_ended_workflow_waits_for_a_slot_with_its_activities(shop):
+    shop.api("limit-rules/all", {"rule": {"subject": "SUBJECT_WORKFLOWS", "concurrency": 1}})
+    client, queue = shop.server.client, {"name": "q"}
+
+    def begin(workflow_id, activity_queue):
+        client("StartWorkflowExecution", workflow_id=workflow_id, workflow_type={"name": "W"}, task_queue=queue)
+        step(workflow_id, commands.activity(queue=activity_queue))
+
+    def step(workflow_id, *given):
+        task = client("PollWorkflowTaskQueue", task_queue=queue)
+        assert task.workflow_execution.workflow_id == workflow_id
+        client("RespondWorkflowTaskCompleted", task_token=task.task_token, commands=list(given), force_create_new_workflow_task=True)
+
+    def owner_of_next_activity():
+        return client("PollActivityTaskQueue", task_queue=queue).workflow_execution.workflow_id
+
+    begin("ended", "q")
+    step("ended", commands.timer())
+    client("TerminateWorkflowExecution", workflow_execution={"workflow_id": "ended"})
+    begin("holder", "elsewhere")
+    client("ResetWorkflowExecution", workflow_execution={"workflow_id": "ended"}, workflow_task_finish_event_id=8, request_id="r")
+    eventually(lambda: shop.api("limit-rules")["rules"][0].get("waiting") == "1", PATIENCE)
+    step("holder", commands.activity("later", queue="q"))
+    assert owner_of_next_activity() == "holder"
+    client("TerminateWorkflowExecution", workflow_execution={"workflow_id": "holder"})
+    assert owner_of_next_activity() == "ended"
+    step("ended")
+
+
 def test_an_activity_keeps_its_slot_when_it_is_reset_and_leaves_its_line_when_it_is_moved(shop):
     shop.api("limit-rules/q", {"rule": {"subject": "SUBJECT_ACTIVITIES", "taskQueue": "q", "concurrency": 1}})
     client, execution = shop.server.client, {"workflow_id": "w"}

@@ -133,8 +133,10 @@ impl<'s> Limited<'s> {
         }
     }
 
+    /// The tasks that a reset has copied do not count, because their run may have given its permits back.
     fn has_completed_a_task(self) -> bool {
-        matches!(self, Self::Workflow(state) if state.core.previous_started_event_id > 0)
+        let Self::Workflow(state) = self else { return false };
+        state.core.previous_started_event_id > state.origins().last().map_or(0, |it| it.up_to)
     }
 
     /// The holders whose tasks no worker has yet, each with the id of its activity.
@@ -147,10 +149,7 @@ impl<'s> Limited<'s> {
     fn permit_of(self, effect: &Effect) -> Option<(Permit, &Priority, Timestamp)> {
         match (self, effect) {
             // Only the start of a workflow waits.
-            (Self::Workflow(state), Effect::OfferWorkflowTask(offer)) => (state
-                .core
-                .previous_started_event_id
-                == 0)
+            (Self::Workflow(_), Effect::OfferWorkflowTask(offer)) => (!self.has_completed_a_task())
                 .then_some((WHOLE, &offer.priority, offer.scheduled_time)),
             (_, Effect::OfferActivityTask(offer)) => {
                 let id =
@@ -254,7 +253,11 @@ fn rank(priority: &Priority, ready: Timestamp) -> i64 {
 
 /// What a shard knows about the permits of one run. It is in memory only, and outlasts the run's time in the cache.
 #[derive(Debug, Default)]
-pub struct Permits(BTreeMap<Permit, Use>);
+pub struct Permits {
+    uses: BTreeMap<Permit, Use>,
+    /// The offers of activities that wait for the permits of their workflow. Only a reset opens a run with activities.
+    deferred: BTreeMap<EventId, Effect>,
+}
 
 #[derive(Debug, Default)]
 struct Use {
@@ -266,14 +269,14 @@ struct Use {
 
 impl Permits {
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.uses.is_empty() && self.deferred.is_empty()
     }
 
     /// Notes which permits a run may hold. The shard calls this when it loads or opens the run.
     pub fn note(&mut self, run: Limited<'_>, catalog: &Catalog) {
         for (permit, task) in run.tasks() {
             if catalog.limits_for(task.subject, task.task_queue, task.kind).next().is_some() {
-                self.0.entry(permit).or_default();
+                self.uses.entry(permit).or_default();
             }
         }
     }
@@ -286,7 +289,7 @@ impl Permits {
         effects: &mut [Effect],
         now: Timestamp,
     ) -> Vec<PermitRequest> {
-        let ended = self.0.extract_if(.., |permit, _| run.task(*permit).is_none());
+        let ended = self.uses.extract_if(.., |permit, _| run.task(*permit).is_none());
         let mut requests = Vec::from_iter(ended.map(|(permit, Use { ticket, held_back })| {
             // Without the ticket, the bus asks the current run first. A successor or a reset may need the permits.
             // After a timeout, a worker may get its task through an earlier offer, while the repeated one is held back.
@@ -295,14 +298,22 @@ impl Permits {
             PermitRequest { holder: run.holder(permit), ticket, ..PermitRequest::default() }
         }));
         let mut keys_of_tasks = Keys::new(run, now);
+        let mut effects = Vec::from_iter(effects.iter_mut());
+        effects.sort_by_key(|effect| !matches!(**effect, Effect::OfferWorkflowTask(_)));
         for effect in effects {
             let Some((permit, priority, ready)) = run.permit_of(effect) else { continue };
             let Some(task) = run.task(permit) else { continue };
+            if permit != WHOLE && self.awaits_grant() && !run.has_completed_a_task() {
+                self.deferred
+                    .insert(permit.0, std::mem::replace(effect, Effect::Withdraw(permit.0)));
+                continue;
+            }
+            self.deferred.remove(&permit.0);
             let rules = catalog.limits_for(task.subject, task.task_queue, task.kind);
             let keys = keys_of_tasks.of(rules, &task, priority);
             if keys.is_empty() {
                 // It has left its rules. Its earlier offer must not follow this one.
-                if let Some(Use { ticket, .. }) = self.0.remove(&permit) {
+                if let Some(Use { ticket, .. }) = self.uses.remove(&permit) {
                     requests.push(PermitRequest {
                         holder: run.holder(permit),
                         ticket,
@@ -311,7 +322,7 @@ impl Permits {
                 }
                 continue;
             }
-            let known = self.0.entry(permit).or_default();
+            let known = self.uses.entry(permit).or_default();
             known.ticket = now.0.max(known.ticket + 1);
             let (holder, rank) = (run.holder(permit), rank(priority, ready));
             let claim = PermitRequest { holder, ticket: known.ticket, keys, rank };
@@ -328,12 +339,28 @@ impl Permits {
         requests
     }
 
+    /// Whether the workflow itself waits for its permits.
+    fn awaits_grant(&self) -> bool {
+        self.uses.get(&WHOLE).is_some_and(|it| it.held_back.is_some())
+    }
+
+    /// The offers that no longer wait for their workflow. They may need permits of their own, so the caller must [follow](Self::follow) them.
+    pub fn take_deferred(&mut self, run: Limited<'_>) -> Vec<Effect> {
+        if self.awaits_grant() {
+            return Vec::new();
+        }
+        let is_due = |offer: &Effect| {
+            run.permit_of(offer).is_some_and(|(permit, ..)| run.task(permit).is_some())
+        };
+        std::mem::take(&mut self.deferred).into_values().filter(is_due).collect()
+    }
+
     pub fn granted(&mut self, run: Limited<'_>, grant: &PermitGrant) -> Granted {
         let permit = (grant.holder.scheduled_event_id, grant.holder.attempt);
         if run.task(permit).is_none() || run.holder(permit) != grant.holder {
             return Granted::NotNeeded;
         }
-        let known = self.0.entry(permit).or_default();
+        let known = self.uses.entry(permit).or_default();
         match known.held_back.as_deref_mut() {
             None => Granted::InUse,
             Some((_, claim)) if claim.ticket != grant.ticket => {

@@ -16,7 +16,7 @@ impl Shard {
     pub(super) fn follow_permits(
         &mut self,
         run_id: Uuid,
-        effects: &mut [Effect],
+        effects: &mut Vec<Effect>,
         has_arrived: bool,
         now: Timestamp,
     ) {
@@ -32,7 +32,12 @@ impl Shard {
         if has_arrived {
             permits.note(run, &catalog);
         }
-        let requests = permits.follow(run, &catalog, effects, now);
+        let mut requests = permits.follow(run, &catalog, effects, now);
+        let mut deferred = permits.take_deferred(run);
+        if !deferred.is_empty() {
+            requests.extend(permits.follow(run, &catalog, &mut deferred, now));
+            effects.append(&mut deferred);
+        }
         self.permits.extend((!permits.is_empty()).then_some((run_id, permits)));
         let (namespace, commit) = (cell.key.namespace, cell.last_commit);
         for request in requests {
@@ -51,7 +56,14 @@ impl Shard {
         let (key, commit) = (cell.key.clone(), cell.last_commit);
         let mut answer = MessageAnswer::Taken(());
         match granted {
-            Granted::Offer(offer) => self.hold(commit, Release::Effects(key, vec![offer], None)),
+            Granted::Offer(offer) => {
+                let mut offers = Vec::new();
+                if matches!(offer, Effect::OfferWorkflowTask(_)) {
+                    self.follow_permits(run_id, &mut offers, false, self.clock.now());
+                }
+                offers.push(offer);
+                self.hold(commit, Release::Effects(key, offers, None));
+            }
             Granted::ClaimAgain(claim) => self.hold(commit, to_bus(key.namespace, claim)),
             Granted::InUse => {}
             Granted::NotNeeded => answer = MessageAnswer::NotFound(()),
