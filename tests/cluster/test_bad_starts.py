@@ -8,6 +8,7 @@ import grpc
 from client import eventually
 from members import PATIENCE, patiently
 from own_server import free_port
+from own_service import own
 
 
 def refusal(cluster, options):
@@ -72,6 +73,19 @@ def test_nodes_compare_their_settings(cluster):
     other = cluster.add({"--auth": True, "--dynamic-config-value": "limit.blobSize.error=100"})
     other.await_readiness()
     eventually(lambda: "different settings: limit.blobsize.error." in other.log() or None, PATIENCE)
+
+
+def test_an_external_nexus_endpoint_needs_a_callback_url_for_the_whole_cluster(cluster):
+    def is_reported(node):
+        return "CallbackUrlMissing" in [it["reason"] for it in own("DescribeCluster", address=node.http_address).json.get("problems", [])]
+
+    [without] = cluster.start(1)
+    named = cluster.add({"--dynamic-config-value": f'nexusoperation.callback.endpoint.template="http://{without.http_address}/"'})
+    named.await_readiness()
+    assert not is_reported(without)
+    named.client()("CreateNexusEndpoint", spec={"name": "outside", "target": {"external": {"url": f"http://{without.http_address}/"}}})
+    eventually(lambda: is_reported(without), PATIENCE)
+    assert not is_reported(named)
 
 
 def test_a_node_that_nobody_reaches_gives_its_shards_away_and_says_why(cluster):

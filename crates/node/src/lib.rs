@@ -166,6 +166,8 @@ pub struct Node {
     /// Queries that wait for a worker's answer.
     queries: PendingRequests<Query, WorkflowQueryResult>,
     pub nexus: Nexus,
+    /// As in [`NodeOptions`].
+    callback_url_is_own: bool,
     /// For lists, counts and cluster metadata.
     pub store: Arc<dyn Store>,
     pub clock: Arc<dyn Clock>,
@@ -305,6 +307,7 @@ impl Node {
             started,
             queries: PendingRequests::default(),
             nexus,
+            callback_url_is_own: options.callback_url_is_own,
             store,
             clock: options.clock,
             vital,

@@ -18,16 +18,18 @@ const NODE_FENCED: &str = "NodeFenced";
 const NODE_UNREACHABLE: &str = "NodeUnreachable";
 const SHARDS_WITHOUT_OWNER: &str = "ShardsWithoutOwner";
 const SETTINGS_DIFFER: &str = "SettingsDiffer";
+const CALLBACK_URL_MISSING: &str = "CallbackUrlMissing";
 const STANDBY_MISSING: &str = "StandbyMissing";
 const STANDBY_LAGGING: &str = "StandbyLagging";
 /// The alerts find this one in another way, because one server can have it, too.
 const REFUSES_WRITES: &str = "ServerRefusesWrites";
 
-pub const REASONS: [&str; 10] = [
+pub const REASONS: [&str; 11] = [
     NODE_FENCED,
     NODE_UNREACHABLE,
     SHARDS_WITHOUT_OWNER,
     SETTINGS_DIFFER,
+    CALLBACK_URL_MISSING,
     STANDBY_MISSING,
     STANDBY_LAGGING,
     sites::GUARD_RUNS_OUT,
@@ -113,6 +115,16 @@ pub(crate) fn of_settings(nodes: &[(&str, Contact)]) -> Option<ClusterProblem> {
     let summary = format!("{name} and {other_name} have different settings: {names}.");
     let advice = "What a call does then depends on the nodes that it reaches. Give all nodes the same settings.";
     Some(ClusterProblem { is_critical, ..problem(SETTINGS_DIFFER, "", summary, advice) })
+}
+
+/// For a node that gives its own address to Nexus handlers on other servers.
+pub(super) fn of_own_callback_url(cluster: &DescribeClusterResponse) -> Option<ClusterProblem> {
+    let summary = "Nexus handlers on other servers send their results to a single node.";
+    let advice = "A result cannot arrive when that node is gone. Name the load balancer in the setting \
+        component.nexusoperations.callback.endpoint.template.";
+    // A tool has no address.
+    let serving = cluster.nodes.iter().filter(|node| !node.address.is_empty());
+    (serving.count() > 1).then(|| problem(CALLBACK_URL_MISSING, "", summary.to_owned(), advice))
 }
 
 /// One for each name.

@@ -74,7 +74,11 @@ impl Node {
         cluster: &DescribeClusterResponse,
         fences_since: Timestamp,
     ) -> Vec<ClusterProblem> {
-        problems::of(cluster, self.different_settings(), fences_since)
+        let mut all = problems::of(cluster, self.different_settings(), fences_since);
+        if self.callback_url_is_own && self.nexus.endpoints.has_external() {
+            all.extend(problems::of_own_callback_url(cluster));
+        }
+        all
     }
 
     pub fn different_settings(&self) -> Option<ClusterProblem> {

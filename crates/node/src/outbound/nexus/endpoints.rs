@@ -103,6 +103,11 @@ impl Endpoints {
         self.entries().by_name().find(targets).cloned()
     }
 
+    /// Whether the handler of any endpoint is on another server.
+    pub(crate) fn has_external(&self) -> bool {
+        self.entries().by_name().any(|it| matches!(it.target, Some(Target::External(_))))
+    }
+
     /// Adds an endpoint with this name, description and target, and with a new id.
     pub async fn create(
         &self,
