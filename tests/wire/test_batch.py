@@ -340,8 +340,19 @@ def test_a_retry_interrupts_no_attempt(w, job, name, condition):
     for task in running:
         with pytest.raises(grpc.RpcError, match="runs now"):
             w.call("ResetActivityExecution", workflow_id=w.id, activity_id=task.activity_id, metadata=[("client-name", "steadfast-ui")])
+        with pytest.raises(grpc.RpcError, match="runs now"):
+            w.call("ResetActivity", execution=w.execution(), id=task.activity_id, identity="steadfast-retry")
         assert not w.heartbeat(task).activity_reset
         w.complete_activity(task)
+
+
+@pytest.mark.ours
+def test_a_value_in_a_query_does_not_turn_a_reset_into_a_retry(w, job):
+    w.begin(c.activity())
+    task = w.poll_activity()
+    job.start(visibility_query=f"WorkflowId IN ('{w.id}', 'SteadfastStuck')", reset_activities_operation={"match_all": True})
+    assert job.finished().complete_operation_count == 1
+    assert w.heartbeat(task).activity_reset
 
 
 def test_reset_activities(w, job):

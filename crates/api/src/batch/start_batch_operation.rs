@@ -2,7 +2,9 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::{Kind, StartInput};
-use engine::search::search_attributes::{PROBLEM, STUCK};
+use engine::search::search_attributes::{
+    PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR, PROBLEM_QUEUE, STUCK,
+};
 use engine::values::rejection::Rejection;
 use engine::workflows::batch::{self, Job, Progress};
 use node::visibility;
@@ -22,16 +24,18 @@ pub(crate) async fn handle(
     batch::validate(&request)?;
     // The operation must find the same executions however long it takes, also after a restart.
     visibility::fix_times(&mut request.visibility_query, &namespace, frontend.node.clock.now());
-    check(&frontend, &namespace, &request)?;
+    let filter = workflow_filter(&namespace, &request)?;
+    batch::check_size(&request, &frontend.limits)?;
     // The next start counts this operation, so it must wait until this one is in the store.
     let _start = frontend.batch_starts.take(namespace.id).await;
     check_running(&frontend, &namespace, &request.job_id).await?;
     // Whoever selects workflows by their problem does not mean the healthy activities beside it.
-    let only_retries = matches!(
-        &request.operation,
-        Some(Operation::ResetActivitiesOperation(reset)) if !reset.restore_original_options
-    ) && (reset_activity::only_retries(&metadata)
-        || [PROBLEM, STUCK].iter().any(|name| request.visibility_query.contains(name)));
+    let only_retries = match &request.operation {
+        Some(Operation::ResetActivitiesOperation(reset)) if !reset.restore_original_options => {
+            reset_activity::only_retries(&metadata, &reset.identity) || names_problem(&filter)
+        }
+        _ => false,
+    };
     let job = Job { request: Some(request), only_retries, ..Job::default() };
     let input = StartInput::BatchOperation(Box::new((job, Progress::default())));
     frontend.node.shards.start_execution(&namespace, input).await?;
@@ -72,25 +76,35 @@ async fn check_running(
     }
 }
 
-/// Checks the query, and how many executions the request names.
-fn check(
-    frontend: &Frontend,
+/// The checked query of an operation on workflows. Any other request has no condition.
+fn workflow_filter(
     namespace: &Namespace,
     request: &api::StartBatchOperationRequest,
-) -> Result<(), WireError> {
-    let about_workflows = !request.operation.as_ref().is_some_and(batch::is_about_activities);
-    if !request.visibility_query.is_empty() && about_workflows {
-        let checked = visibility::filter_and_order(&request.visibility_query, namespace);
-        let (_, order) = checked.map_err(|error| {
-            WireError::invalid(format!("invalid visibility query: {}", error.message))
-        })?;
-        // In the default order, the runs that a reset opens come before the current page. In another order, they could
-        // come after it, and the operation might never end.
-        if !order.is_empty() {
-            let text =
-                "invalid visibility query: a batch operation cannot have an 'ORDER BY' clause";
-            return Err(WireError::invalid(text));
+) -> Result<Filter, WireError> {
+    let about_activities = request.operation.as_ref().is_some_and(batch::is_about_activities);
+    if request.visibility_query.is_empty() || about_activities {
+        return Ok(Filter::True);
+    }
+    let checked = visibility::filter_and_order(&request.visibility_query, namespace);
+    let (filter, order) = checked.map_err(|error| {
+        WireError::invalid(format!("invalid visibility query: {}", error.message))
+    })?;
+    // In the default order, the runs that a reset opens come before the current page. In another order, they could
+    // come after it, and the operation might never end.
+    if !order.is_empty() {
+        let text = "invalid visibility query: a batch operation cannot have an 'ORDER BY' clause";
+        return Err(WireError::invalid(text));
+    }
+    Ok(filter)
+}
+
+fn names_problem(filter: &Filter) -> bool {
+    const NAMES: [&str; 5] = [PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR, PROBLEM_QUEUE, STUCK];
+    match filter {
+        Filter::And(parts) | Filter::Or(parts) => parts.iter().any(names_problem),
+        Filter::Not(part) => names_problem(part),
+        part => {
+            matches!(part.column(), Some(Column::Attribute(name, _)) if NAMES.contains(&&**name))
         }
     }
-    Ok(batch::check_size(request, &frontend.limits)?)
 }

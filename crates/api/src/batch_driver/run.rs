@@ -33,7 +33,7 @@ use tonic::Code;
 
 use super::bulk;
 use super::journal::{Journal, RETRY_FIRST, RETRY_MAX, pace, progress};
-use crate::activity::reset_activity::RETRYING_BATCH;
+use crate::activity::reset_activity::RETRIER;
 use crate::{Caller, Frontend, Metadata, WORKFLOW_SERVICE};
 
 /// The number of targets on a page. Their results are recorded together.
@@ -117,7 +117,7 @@ impl Driver {
         let wanted = request.map_or(0.0, |request| request.max_operations_per_second);
         let pace = pace(wanted, journal.frontend.limits.batch_rate_max);
         let metadata = Metadata {
-            client_name: if job.only_retries { RETRYING_BATCH } else { "temporal-server" }.into(),
+            client_name: if job.only_retries { RETRIER } else { "temporal-server" }.into(),
             ..Metadata::of(Caller::Batch {
                 identity: job.identity().into(),
                 namespace: journal.namespace.id,

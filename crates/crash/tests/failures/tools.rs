@@ -63,7 +63,7 @@ async fn why_says_what_is_wrong_and_which_command_helps() {
     let (_, page, _) = why(&["order 1", "--activity-id", "charge"]).await;
     assert!(page.lines().next().unwrap().contains("card refused"), "{page}");
     let retry = format!(
-        "temporal activity reset --activity-id charge --workflow-id 'order 1' --address {}\n",
+        "temporal activity reset --identity steadfast-retry --activity-id charge --workflow-id 'order 1' --address {}\n",
         scene.server.address
     );
     assert!(page.contains(&retry), "{page}");

@@ -52,7 +52,10 @@ pub(super) fn command(action: &Action, target: &Target) -> Option<String> {
     let activity = [("--activity-id", action.name.as_str()), workflow[0], workflow[1]];
     let schedule = [("--schedule-id", target.schedule_id.as_str())];
     let line = match action.kind() {
-        ActionKind::RetryActivity => Line::new("activity reset").flags(activity),
+        // The next attempt may begin before the user acts. With this identity, the server does not interrupt it.
+        ActionKind::RetryActivity => {
+            Line::new("activity reset --identity steadfast-retry").flags(activity)
+        }
         ActionKind::ChangeActivityOptions => Line::new("activity update-options")
             .flags(activity)
             .option(&format!("--{}", action.option.replace('_', "-")), &action.value, "DURATION"),
@@ -246,7 +249,7 @@ mod tests {
     fn only_what_is_not_the_default_is_said() {
         let target = Target { workflow_id: "order 1".to_owned(), ..Target::default() };
         let retry = action(ActionKind::RetryActivity, "5");
-        let short = "temporal activity reset --activity-id 5 --workflow-id 'order 1'";
+        let short = "temporal activity reset --identity steadfast-retry --activity-id 5 --workflow-id 'order 1'";
         assert_eq!(command(&retry, &target).as_deref(), Some(short));
         let target = Target {
             run_id: "r".to_owned(),
@@ -313,7 +316,7 @@ mod tests {
             run_id: String::new(),
         };
         let retry = Action { execution: Some(execution), ..action(ActionKind::RetryActivity, "5") };
-        let expected = "temporal activity reset --activity-id 5 --workflow-id nightly-7";
+        let expected = "temporal activity reset --identity steadfast-retry --activity-id 5 --workflow-id nightly-7";
         assert_eq!(command(&retry, &target).as_deref(), Some(expected));
         let trigger = command(&action(ActionKind::TriggerSchedule, ""), &target);
         assert_eq!(trigger.as_deref(), Some("temporal schedule trigger --schedule-id nightly"));

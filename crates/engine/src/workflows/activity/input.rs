@@ -29,6 +29,8 @@ pub enum Input {
     Pause(Box<PauseActivityExecutionRequest>),
     Unpause(Box<UnpauseActivityExecutionRequest>),
     Reset(Box<ResetActivityExecutionRequest>),
+    /// A reset that is refused while an attempt runs.
+    Retry(Box<ResetActivityExecutionRequest>),
     UpdateOptions(Box<UpdateActivityExecutionOptionsRequest>),
     /// The answer of an external address to a callback: the callback's index, the attempts before this one, the answer.
     CallbackAnswered(u64, i32, CallbackAnswer),

@@ -65,6 +65,7 @@ impl machine::Machine for State {
             Input::Pause(request) => client::pause::pause(step, *request),
             Input::Unpause(request) => client::unpause::unpause(step, &request),
             Input::Reset(request) => client::reset::reset(step, &request),
+            Input::Retry(request) => client::reset::retry(step, &request),
             Input::UpdateOptions(request) => client::update_options::update(step, &request),
             Input::CallbackAnswered(index, attempt, answer) => {
                 callback::called(step, index, attempt, answer)

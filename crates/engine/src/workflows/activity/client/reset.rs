@@ -43,3 +43,15 @@ pub(in crate::workflows::activity) fn reset(
     step.offer_if_ready();
     Ok(Reply::Done)
 }
+
+/// Resets only an activity that waits. A reset tells a running attempt to stop, and the next one would repeat its work.
+pub(in crate::workflows::activity) fn retry(
+    step: &mut Step<'_>,
+    request: &ResetActivityExecutionRequest,
+) -> Result<Reply, Rejection> {
+    let is_new = !is_repeat(&request.request_id, &step.state.core.reset_request_id);
+    if is_new && step.state.status().has_attempt() {
+        return Err(Rejection::precondition("An attempt of this activity runs now."));
+    }
+    reset(step, request)
+}
