@@ -105,7 +105,7 @@ pub(super) const KEYS: &[Key] = keys! {
     ["retention.gracePeriod"] => limits.retention_grace:
         "How long a shorter retention [waits](../operate/retention.md#a-shorter-retention-waits-for-a-day) before it reaches what is stored. With 0, it deletes at once."
     ["worker.protectedNamespaces"] => limits.protected_namespaces, by set_protected_namespaces:
-        "A list of the namespaces that nobody may delete."
+        "A list of the namespaces that nobody may delete or deprecate."
     ["worker.batcherRPS"] => limits.batch_rate_max:
         "Calls a second of one batch operation."
     ["worker.batcherConcurrency"] => limits.batch_concurrency:
