@@ -104,11 +104,11 @@ def test_the_drill_for_postgres(tmp_path, postgres):
     url = postgres.url(name).replace("postgres@", "steadfast@")
     path = os.pathsep.join([str(Path(program("psql")).parent), os.environ["PATH"]])
 
-    def run(block, schema="steadfast"):
+    def run(block, schema="steadfast", fails=False):
         code = block_of("docs/operate/backup.md", block)
         env = {"PATH": path, "DATABASE": url, "SCHEMA": schema}
         done = subprocess.run(["sh", "-c", code], check=False, env=env, cwd=tmp_path, capture_output=True, text=True)
-        assert (done.returncode == 0) == (schema == "steadfast"), done
+        assert (done.returncode != 0) == fails, done
         return done
 
     with serving("--store", url, "--audit", killed=True) as server:
@@ -116,10 +116,11 @@ def test_the_drill_for_postgres(tmp_path, postgres):
         before = deployment.shown(server)
         with load(server) as loaded:
             run("dump")
+            assert "a node still works" in run("restore", fails=True).stderr
     postgres.sql("DROP SCHEMA steadfast CASCADE", name)
     refusal = steadfast("doctor", "--store", url, "--port", 0, "--headless", fails=True)
     postgres.sql(re.search("`(CREATE SCHEMA .*?)`", refusal)[1], name)
-    assert "not found" in run("restore", schema="other").stderr
+    assert "not found" in run("restore", schema="other", fails=True).stderr
     # Into the empty schema, and then over its tables.
     for _ in range(2):
         restored = run("restore")

@@ -17,7 +17,7 @@ use store::{Check, SqliteStore, StoreError};
 use super::cold_runs::InBuckets;
 use super::counts::Counts;
 use super::error::MoveError;
-use super::new_file::NewFile;
+use super::new_file::{NewFile, check_no_part_of_database, is_in_wal_mode};
 use super::place::size_of_database;
 use super::progress::{Progress, Total, Watched};
 
@@ -25,8 +25,6 @@ use super::progress::{Progress, Total, Watched};
 const TRAILER_START: &[u8] = b"steadfast backup 1\n";
 /// One page.
 const TRAILER_BYTES: usize = 1024;
-/// Where a database says whether it has a write-ahead log, and the value if so.
-const LOG_MODE: (usize, u8) = (18, 2);
 /// Between two looks at the size of a copy.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
@@ -105,6 +103,7 @@ pub fn restore(
     may_replace: bool,
     progress: &dyn Progress,
 ) -> Result<Restored, MoveError> {
+    check_no_part_of_database(database)?;
     let refused = |problem: &str| MoveError::Refused(format!("{} {problem}", file.display()));
     let is_sound = File::open(file).and_then(|file| is_sound(&file, progress));
     if !is_sound.map_err(MoveError::of_file(file))? {
@@ -161,7 +160,7 @@ fn is_sound(mut file: &File, progress: &dyn Progress) -> io::Result<bool> {
         return Ok(true);
     };
     // A server has run on the backup itself.
-    if header.get(LOG_MODE.0) == Some(&LOG_MODE.1) {
+    if is_in_wal_mode(&header) {
         return Ok(true);
     }
     let mut rest = Vec::new();

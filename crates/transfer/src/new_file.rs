@@ -1,7 +1,7 @@
 //! A file that only its owner can read, and that gets its name when it is complete and on the disk.
 
 use std::fs::{File, OpenOptions};
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -22,18 +22,13 @@ impl NewFile {
     /// # Errors
     /// The name is in use, or the folder cannot be written.
     pub(crate) fn create(path: &Path, may_overwrite: bool) -> Result<Self, MoveError> {
-        if is_part_of_database(path) {
-            let path = path.display();
-            return Err(MoveError::Refused(format!(
-                "{path} belongs to a database; choose another name"
-            )));
-        }
+        check_no_part_of_database(path)?;
         if let Ok(found) = fs::metadata(path) {
             let real = fs::canonicalize(path).map_err(MoveError::of_file(path))?;
             let problem = if !found.is_file() {
                 "is not a file"
-            } else if ["-wal", "-lock"].iter().any(|suffix| named(&real, suffix).exists()) {
-                "is the database of a server"
+            } else if is_database_of_server(&real) {
+                "is the database of a server (if it is only a copy, delete it first)"
             } else if may_overwrite {
                 return Self::beside(path, true);
             } else {
@@ -97,12 +92,29 @@ impl Drop for NewFile {
     }
 }
 
-/// Whether a server uses this name beside its database. The file has the latest commits, or the next start deletes it.
-fn is_part_of_database(path: &Path) -> bool {
+/// A database that was moved has no files beside it, but its header still differs from that of a backup.
+fn is_database_of_server(path: &Path) -> bool {
+    let mut header = [0; 100];
+    ["-wal", "-lock"].iter().any(|suffix| named(path, suffix).exists())
+        || File::open(path).and_then(|mut file| file.read_exact(&mut header)).is_ok()
+            && is_in_wal_mode(&header)
+}
+
+/// By <https://www.sqlite.org/fileformat.html#the_database_header>.
+pub(crate) fn is_in_wal_mode(header: &[u8]) -> bool {
+    header.starts_with(b"SQLite format 3\0") && header.get(18) == Some(&2)
+}
+
+/// Refuses a name that a server uses beside its database. The file has the latest commits, or the next start deletes it.
+pub(crate) fn check_no_part_of_database(path: &Path) -> Result<(), MoveError> {
     let name = path.to_string_lossy();
     let suffixes = ["-wal", "-redo", "-shm", "-lock", "-journal", "-reserve"];
     let mut databases = suffixes.into_iter().filter_map(|suffix| name.strip_suffix(suffix));
-    databases.any(|database| Path::new(database).is_file())
+    if databases.any(|database| Path::new(database).is_file()) {
+        let text = format!("{name} belongs to a database; choose another name");
+        return Err(MoveError::Refused(text));
+    }
+    Ok(())
 }
 
 fn named(path: &Path, suffix: &str) -> PathBuf {

@@ -13,6 +13,7 @@ use store::{
 use tokio::sync::OnceCell;
 
 use super::error::MoveError;
+use super::new_file::check_no_part_of_database;
 use super::notes::UNFINISHED;
 use super::place::Place;
 
@@ -99,6 +100,7 @@ impl Target {
 async fn open(place: &Place) -> Result<Arc<dyn Store>, MoveError> {
     let (address, cluster) = match place {
         Place::File(path) => {
+            check_no_part_of_database(path)?;
             return Ok(Arc::new(SqliteStore::open(path).map_err(place.refused())?));
         }
         Place::Postgres { address, cluster } => (address, cluster.clone()),

@@ -134,6 +134,10 @@ fn change_state(record: &mut Record, wanted: i32, frontend: &Frontend) -> Result
             record.set_state(wanted);
             Ok(())
         }
+        (NamespaceState::Deprecated, Ok(wanted @ NamespaceState::Registered)) => {
+            record.set_state(wanted);
+            Ok(())
+        }
         _ => Err(WireError::invalid("Invalid namespace state update.")),
     }
 }

@@ -71,6 +71,10 @@ impl Stored {
         let namespaces =
             Namespaces::open(&registries, &options.namespaces, &options.search_attributes).await?;
         let namespaces = Arc::new(namespaces);
+        let protected = options.settings.limits.protected_namespaces.iter();
+        for name in protected.filter(|name| namespaces.by_name(name).is_none()) {
+            tracing::warn!(%name, "worker.protectedNamespaces has a name that no namespace has; check its spelling");
+        }
         if options.time_skipping.is_some() {
             keep_everything(&namespaces).await?;
         }

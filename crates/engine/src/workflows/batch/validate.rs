@@ -55,6 +55,10 @@ fn check(request: &StartBatchOperationRequest) -> Result<(), String> {
     if request.job_id.is_empty() {
         return Err("JobId is not set on request.".to_owned());
     }
+    // A script has joined variables that are not set.
+    if !request.visibility_query.is_empty() && request.visibility_query.trim().is_empty() {
+        return Err("invalid visibility query: it is blank; give it a condition".to_owned());
+    }
     if selectors > 1 {
         return Err(
             "visibility query, executions, and target executions are mutually exclusive".to_owned()
