@@ -9,6 +9,7 @@ from urllib.parse import urlencode
 
 import pytest
 from client import eventually
+from cold import ColdServer
 from http_api import request
 from runbook import Trial, counted
 from secured import ADMIN_KEY
@@ -78,6 +79,34 @@ def pages_link_to_the_runbook(trial):
     )
     assert 'href="/runbooks/full-disk"' in page.text, page.text
     assert request("GET", "/runbooks/full-disk", None, headers, address=trial.ui).status == 200
+
+
+@pytest.mark.parametrize("kind", ["jobs", "workflows"])
+def test_a_removal_of_many_frees_a_full_disk(tmp_path, disk, kind):
+    with ColdServer(tmp_path, store=disk.place / "full.db", cold=False) as server:
+
+        def post(path, body):
+            return request("POST", path, body, address=server.http_address).status
+
+        def add():
+            data = os.urandom(30_000).hex()
+            if kind == "jobs":
+                return post("/jobs/v1/default/emails/add", {"name": "welcome", "data": data})
+            start = {"workflowType": {"name": "Import"}, "taskQueue": {"name": "q"}, "input": [data]}
+            return post(f"/api/v1/namespaces/default/workflows/{data[:16]}", start)
+
+        assert {add() for _ in range(10)} == {200}
+        disk.fill(server.child.pid)
+        eventually(lambda: add() == 503, every=0.001)
+        # No reserve helps against a limit on the size of files. A mounted disk stays full.
+        disk.room_was_made(server.child.pid)
+        if kind == "jobs":
+            assert "Removed" in server.run("job", "drain", "emails", "--yes")
+        else:
+            batch = {"reason": "full", "deletionOperation": {}, "visibilityQuery": "WorkflowType = 'Import'"}
+            eventually(lambda: post("/api/v1/namespaces/default/batch-operations/b", batch) == 200)
+            eventually(lambda: server.client("CountWorkflowExecutions").count == 0)
+        eventually(lambda: add() == 200)
 
 
 async def test_full_disk(tmp_path, disk):

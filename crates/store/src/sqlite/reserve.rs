@@ -32,6 +32,8 @@ const HEADROOM: u64 = 64 << 10;
 const SCARCE: u64 = 16 << 20;
 /// With less free room, the file keeps its name. So no other program takes its room while the server is stopped.
 const NAMED_BELOW: u64 = 1 << 30;
+/// The kind of execution that removes many jobs or runs. It records its targets before it frees any room.
+const BATCH_OPERATION: u8 = 4;
 
 pub(super) struct Reserve {
     database: PathBuf,
@@ -44,8 +46,15 @@ pub(super) struct Reserve {
     is_scarce: Arc<AtomicBool>,
 }
 
-/// Whether an item frees room, or must come before one that does.
+/// Whether an item may use a part of the margin.
 pub(super) fn leads_to_room(item: &Item) -> bool {
+    let may_remove = |write: &Write| write.key.kind == BATCH_OPERATION;
+    frees_room(item)
+        || matches!(item, Item::Commit { batch, .. } if batch.writes.iter().any(may_remove))
+}
+
+/// Whether an item frees room, or must come before one that does.
+fn frees_room(item: &Item) -> bool {
     let removes = |write: &Write| {
         let removed = write.owned_rows.iter().filter(|(_, value)| value.is_none()).count();
         write.delete || 2 * removed > write.owned_rows.len()
@@ -105,8 +114,13 @@ impl Reserve {
             self.covered = covered;
             return Ok(());
         }
-        // Without items, it is the redo log alone, whose batches are acknowledged.
-        let kept = if items.is_empty() { 0 } else { self.margin() / 4 };
+        let kept = match items {
+            // It is the redo log alone, whose batches are acknowledged.
+            [] => 0,
+            _ if items.iter().all(frees_room) => self.margin() / 4,
+            // A batch operation may remove nothing, and must leave room for expiry.
+            _ => self.margin() / 2,
+        };
         if items.iter().all(leads_to_room) && self.lacking(size) + kept <= self.held {
             self.covered = self.covered.max(self.size(conn)?);
             return Ok(());
