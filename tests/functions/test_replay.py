@@ -43,6 +43,18 @@ def test_only_the_latest_failure_is_replayed_unless_that_is_forced(shop, fixed):
     runs(shop, "bank-charge", "COMPLETED", 3)
 
 
+def test_why_advises_no_rerun_of_work_that_has_run_again(shop, fixed):
+    shop.send("bank-charge", fixed=str(fixed))
+    [first] = runs(shop, "bank-charge", "FAILED", 1)
+    paths = [f"function-runs/{first['id']}/why", "functions/bank-charge/why"]
+    assert all("RERUN_FUNCTION" in str(shop.api(path)) for path in paths)
+    fixed.touch()
+    replay(shop, CHARGES)
+    [second] = runs(shop, "bank-charge", "COMPLETED", 1)
+    assert not any("RERUN_FUNCTION" in str(shop.api(path)) for path in paths)
+    assert second["id"] in str(shop.api(paths[0]))
+
+
 def test_two_people_who_have_seen_the_same_preview_start_one_run(shop, fixed):
     shop.send("bank-charge", fixed=str(fixed))
     runs(shop, "bank-charge", "FAILED", 1)

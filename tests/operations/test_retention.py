@@ -101,6 +101,7 @@ def test_a_shorter_retention_is_an_alert_until_the_old_one_is_back(tmp_path):
         keep_for(server, 2 * HOUR)
         assert not waiting(server), "an empty namespace has nothing to lose"
         finished(server.client)
+        assert "3 min is below the server's minimum" in server.run("retention", "set", "3m", code=1)
         assert "shortened from 2 h" in server.run("retention", "set", "1h")
         assert "namespace default that are older than 1 h" in hook.wait_for("RetentionShortened")["summary"]
         assert "runbook shorter-retention" in server.run("status", "--check", code=2)

@@ -83,6 +83,7 @@ pub struct WebClient {
     ca_file: Option<Arc<CaFile>>,
     /// Replaces the network for [`Self::fetch`] and [`Self::try_fetch`].
     transport: Option<Arc<dyn AppTransport>>,
+    refusal: Option<&'static str>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -146,6 +147,7 @@ impl WebClient {
             settings,
             ca_file: None,
             transport: None,
+            refusal: None,
         }
     }
 
@@ -155,6 +157,11 @@ impl WebClient {
 
     pub fn over(self, transport: Option<Arc<dyn AppTransport>>) -> Self {
         Self { transport, ..self }
+    }
+
+    /// With a reason, the client opens no connection, and each request fails with that reason.
+    pub fn refusing(self, refusal: Option<&'static str>) -> Self {
+        Self { refusal, ..self }
     }
 
     /// Returns the head of the answer as soon as it is there.
@@ -169,6 +176,9 @@ impl WebClient {
         &self,
         mut request: Request<Full<Bytes>>,
     ) -> Result<Response<Incoming>, SendError> {
+        if let Some(refusal) = self.refusal {
+            return Err(SendError::NotSent(refusal.to_owned()));
+        }
         // Web application firewalls refuse a request without it.
         request.headers_mut().entry(USER_AGENT).or_insert(HeaderValue::from_static("steadfast"));
         if self.settings.is_for_apps {

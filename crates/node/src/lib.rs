@@ -118,6 +118,8 @@ pub struct NodeOptions {
     pub drain_timeout: Duration,
     /// Without it, the calls of apps go over the network.
     pub app_transport: Option<Arc<dyn AppTransport>>,
+    /// If set, executions send no request to another server, for this reason.
+    pub outbound_refusal: Option<&'static str>,
 }
 
 impl Default for NodeOptions {
@@ -137,6 +139,7 @@ impl Default for NodeOptions {
             namespace_quota: None,
             drain_timeout: DRAIN_TIMEOUT,
             app_transport: None,
+            outbound_refusal: None,
         }
     }
 }
@@ -221,9 +224,9 @@ impl Node {
         let lost_commits =
             LostCommits::open(&*store, peers.as_deref(), options.clock.now()).await?;
         let saved_views = SavedViews::open(registries).await?;
+        let (transport, refusal) = (options.app_transport.clone(), options.outbound_refusal);
         let functions =
-            Functions::open(registries, options.app_transport.clone(), options.drain_timeout)
-                .await?;
+            Functions::open(registries, transport, options.drain_timeout, refusal).await?;
         let quotas = Quotas::open(registries, options.namespace_quota).await?;
         let deployments = Arc::new(Deployments::open(registries).await?);
         let statistics = Statistics::new(Arc::clone(&options.clock));
@@ -282,6 +285,7 @@ impl Node {
             breakers: Arc::clone(&nexus.breakers),
             limits: CallLimits::default(),
             http: HttpClient::new(options.callback_url)
+                .refusing(options.outbound_refusal)
                 .names_one_node(options.callback_url_is_own && peers.is_some()),
             callback_tokens: options.callback_tokens,
         };

@@ -377,6 +377,12 @@ pub(crate) struct Dev {
     )]
     pub app_urls: Vec<String>,
 
+    /// Serve a copy of a database: call no app, Nexus handler or callback, send no alert, and only read the cold store.
+    ///
+    /// Workers that connect to this server still get its work. Timers and the retention go on, so the copy changes.
+    #[arg(long, env = "STEADFAST_TRIAL")]
+    pub trial: bool,
+
     /// A search attribute to add to the namespaces above, as KEY=TYPE. Repeatable.
     ///
     /// Types: Text, Keyword, Int, Double, Bool, Datetime, KeywordList.
@@ -463,6 +469,7 @@ impl Dev {
             mcp_allow_writes: false,
             namespaces: Vec::new(),
             app_urls: Vec::new(),
+            trial: false,
             search_attributes: Vec::new(),
             dynamic_config_values: Vec::new(),
             log_level: "warn".to_owned(),

@@ -107,7 +107,7 @@ fn log_to(stderr: &Output, dev: &Dev) -> Result<(), String> {
     Ok(())
 }
 
-/// Warns about flags that have no effect, and prints the configuration if `--log-config` asks for it.
+/// Warns about flags that have no effect or carry a risk, and prints the configuration if `--log-config` asks for it.
 fn report(dev: &Dev, settings: &Settings, stderr: &Output) {
     let without_effect = dev.accepted.without_effect();
     if !without_effect.is_empty() {
@@ -124,6 +124,11 @@ fn report(dev: &Dev, settings: &Settings, stderr: &Output) {
     }
     if let Some(warning) = net::proxy::Proxy::from_env().and_then(|proxy| proxy.warning()) {
         tracing::warn!("{warning}");
+    }
+    if dev.trial {
+        tracing::warn!(
+            "--trial: this server calls no app, Nexus handler or callback, sends no alert, and only reads its cold store"
+        );
     }
     if dev.log_config {
         stderr.say(&format!("{dev:#?}\n{settings:#?}\n"));

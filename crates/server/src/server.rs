@@ -109,6 +109,7 @@ pub(crate) struct Extras {
     pub cold: Option<ColdOptions>,
     pub growth: api::storage::Settings,
     pub mcp_allows_writes: bool,
+    pub is_trial: bool,
 }
 
 /// A server that decodes and encodes payloads as workers do.
@@ -219,7 +220,7 @@ impl Server {
     pub(crate) async fn start_with_extras(
         mut options: Options,
         store: Arc<dyn Store>,
-        Extras { app_transport, cold, growth, mcp_allows_writes }: Extras,
+        Extras { app_transport, cold, growth, mcp_allows_writes, is_trial }: Extras,
     ) -> Result<Self, StartError> {
         let pages = start::page_options(&options)?;
         let tls = options.tls.take().map(Tls::open).transpose()?;
@@ -228,7 +229,7 @@ impl Server {
         let clock = Arc::clone(&stored.clock);
         let (stopping, is_stopping) = watch::channel(false);
         let origin = tls::origin(tls.as_deref(), addresses.http);
-        let (node, handed) = stored.start_node(&options, &origin, app_transport).await?;
+        let (node, handed) = stored.start_node(&options, &origin, app_transport, is_trial).await?;
 
         let mut background = Background::default();
         let audit =

@@ -157,6 +157,7 @@ fn restore(asked: &Restore) -> Result<String, MoveError> {
     let (store, file) = (database.display().to_string(), asked.file.display().to_string());
     let kept = Vec::from_iter(kept.iter().map(|file| file.display().to_string()));
     let mut text = format!("Restored {store} from {file}: {}", summary::of_copy(&copy));
+    text += "If this is only a copy, start its server with --trial, or it calls the apps of the original.\n";
     text += &summary::of_cold_restore(copy.in_buckets);
     text.extend(kept.iter().map(|file| format!("What was there before is in {file}.\n")));
     let json = object! {

@@ -53,7 +53,7 @@ pub(super) fn of_cold_restore(in_buckets: InBuckets) -> String {
         packs => format!(
             "note: this database alone is not complete: it needs {} in the cold store. Start the server with its\n\
              --cold-store, and run `steadfast cold check`: packs may be gone if the backup is older than --cold-keep.\n\
-             It only reads the buckets until you run `steadfast cold adopt`. For a trial copy, use --cold-read-only instead.\n",
+             It only reads the buckets until you run `steadfast cold adopt`. For a trial copy, --trial implies --cold-read-only.\n",
             counted(packs, "pack")
         ),
     }

@@ -87,6 +87,13 @@ pub(crate) struct ColdFlags {
     cold_read_only: bool,
 }
 
+impl super::Dev {
+    /// The flags for the cold store, with what `--trial` implies.
+    pub(crate) fn cold_flags(&self) -> ColdFlags {
+        ColdFlags { cold_read_only: self.cold.cold_read_only || self.trial, ..self.cold.clone() }
+    }
+}
+
 impl ColdFlags {
     pub(crate) fn settings(&self) -> Settings {
         Settings { after: self.cold_after, keep: self.cold_keep, is_read_only: self.cold_read_only }

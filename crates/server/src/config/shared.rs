@@ -42,6 +42,7 @@ impl Dev {
             .chain(site)
             .chain(other_site)
             .chain(mcp)
+            .chain(self.trial.then(|| ("--trial".to_owned(), String::new())))
             .chain(self.cold.shared())
             .chain(dynamic)
             .map(digest)

@@ -40,7 +40,8 @@ fn greeting(dev: &Dev, database: &str, addresses: &Addresses) -> String {
         },
     );
     let access = dev.access.summary();
-    let cold = dev.cold.summary().map_or_else(String::new, |cold| format!("Cold runs: {cold}\n"));
+    let cold =
+        dev.cold_flags().summary().map_or_else(String::new, |cold| format!("Cold runs: {cold}\n"));
     format!(
         "Steadfast {version} (API of Temporal {SERVER_VERSION})\n\n\
          {ui}\

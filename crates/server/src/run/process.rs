@@ -251,7 +251,7 @@ impl Process {
 
     async fn start(&mut self) -> Result<(Server, Endings), Obstacle> {
         let options = self.options()?;
-        let (cold, growth) = (self.dev.cold.options()?, self.dev.growth.settings());
+        let (cold, growth) = (self.dev.cold_flags().options()?, self.dev.growth.settings());
         // Open the ports first: a second server, started by mistake, must not touch the database of the first.
         if self.sockets.is_none() {
             self.sockets = Some(Sockets::open(&self.dev).await?);
@@ -259,11 +259,11 @@ impl Process {
         let Storage { store, summary, endings, cluster } = self.open_storage().await?;
         // From now on, new connections wait for the server.
         self.waiting = None;
-        let mcp_allows_writes = self.dev.mcp_allow_writes;
+        let (mcp_allows_writes, is_trial) = (self.dev.mcp_allow_writes, self.dev.trial);
         let started = async {
             let ports = self.sockets.as_ref().map(Sockets::ports).transpose()?;
             let options = Options { cluster, ports, ..options };
-            let extras = Extras { cold, growth, app_transport: None, mcp_allows_writes };
+            let extras = Extras { cold, growth, app_transport: None, mcp_allows_writes, is_trial };
             Ok(Server::start_with_extras(options, Arc::clone(&store), extras).await?)
         };
         let started: Result<_, Obstacle> = started.await;
@@ -303,7 +303,7 @@ impl Process {
             codec: dev.codec(),
             ui_url: dev.ui_url.clone(),
             sign_in: dev.sign_in_options()?,
-            alerts: dev.alerts.options(dev.ui_url.clone())?,
+            alerts: dev.alerts.options(dev.ui_url.clone())?.filter(|_| !dev.trial),
             // The variables of a test are meant for the program under test.
             traces: if self.test.is_some() { None } else { dev.traces.options()? },
             access,

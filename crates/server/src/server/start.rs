@@ -93,6 +93,7 @@ impl Stored {
         options: &Options,
         origin: &str,
         app_transport: Option<Arc<dyn AppTransport>>,
+        is_trial: bool,
     ) -> impl Future<Output = Result<(Arc<Node>, Handed), StoreError>> + use<'_> {
         let settings = &options.settings;
         let own_callback_url = || format!("{origin}/namespaces/{{namespace}}/nexus/callback");
@@ -111,6 +112,7 @@ impl Stored {
             callback_url: settings.callback_url.clone().unwrap_or_else(own_callback_url),
             callback_tokens: self.access.callback_tokens().cloned(),
             app_transport,
+            outbound_refusal: is_trial.then_some("this server runs with --trial, and calls nobody"),
             ..NodeOptions::default()
         };
         async move {

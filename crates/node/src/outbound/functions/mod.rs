@@ -54,6 +54,7 @@ impl Functions {
         registries: &Registries,
         transport: Option<Arc<dyn AppTransport>>,
         drain_timeout: Duration,
+        refusal: Option<&'static str>,
     ) -> Result<Arc<Self>, StoreError> {
         let (outages, workers, replies, realtime) = Default::default();
         Ok(Arc::new(Self {
@@ -63,8 +64,8 @@ impl Functions {
             workers,
             replies,
             realtime,
-            web: WebClient::for_apps().over(transport),
-            web_for_steps: WebClient::for_steps(),
+            web: WebClient::for_apps().over(transport).refusing(refusal),
+            web_for_steps: WebClient::for_steps().refusing(refusal),
         }))
     }
 }

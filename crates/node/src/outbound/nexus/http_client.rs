@@ -79,6 +79,11 @@ impl HttpClient {
         Self { names_one_node: does.then(|| Arc::new(Once::new())), ..self }
     }
 
+    /// As [`WebClient::refusing`].
+    pub(crate) fn refusing(self, refusal: Option<&'static str>) -> Self {
+        Self { web: self.web.refusing(refusal), ..self }
+    }
+
     /// Sends a request to a handler on another server.
     pub(super) async fn ask(
         &self,

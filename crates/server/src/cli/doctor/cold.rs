@@ -40,7 +40,7 @@ impl Catalogue {
 }
 
 pub(super) async fn findings(dev: &Dev, facts: &Facts) -> Vec<Finding> {
-    let options = match dev.cold.options() {
+    let options = match dev.cold_flags().options() {
         Ok(options) => options,
         Err(why) => return vec![Finding::urgent(sentence(why), "No server starts with this.")],
     };
