@@ -38,6 +38,15 @@ impl Around<'_> {
             unreachable: node.functions.outages.why(self.namespace.id, &run.app, &run.function_id),
             ..RunFacts::default()
         };
+        if run.has_failed() {
+            let failed = own::FunctionRun {
+                id: id.to_owned(),
+                function_id: run.function_id.clone(),
+                event_id: run.event_id.clone(),
+                ..own::FunctionRun::default()
+            };
+            facts.successor = self.successors(&[failed]).await?.pop().flatten();
+        }
         if !run.is_open() {
             return Ok(explain::function_run(&run, &facts, server));
         }
@@ -66,6 +75,29 @@ impl Around<'_> {
             facts.invoked = self.invoked(invocation.map(str::to_owned), server).await;
         }
         Ok(explain::function_run(&run, &facts, server))
+    }
+
+    /// For each run, the one that has taken over its work.
+    async fn successors(self, runs: &[own::FunctionRun]) -> Result<Vec<Option<String>>, WireError> {
+        let shards = &self.frontend.node.shards;
+        let lineages = shards.read_bus(self.namespace, |found| read::lineages(runs, found)).await?;
+        let pairs = runs.iter().zip(lineages);
+        Ok(pairs.map(|(run, lineage)| lineage?.successor_of(&run.id).cloned()).collect())
+    }
+
+    /// Leaves out the failures that have run again. The advice to rerun one would double its work.
+    async fn without_replayed(
+        self,
+        runs: Vec<own::FunctionRun>,
+    ) -> Result<Vec<own::FunctionRun>, WireError> {
+        let has_failed = |run: &own::FunctionRun| run.status() == FunctionRunStatus::Failed;
+        if !runs.iter().any(has_failed) {
+            return Ok(runs);
+        }
+        let successors = self.successors(&runs).await?;
+        let pairs = runs.into_iter().zip(successors);
+        let kept = pairs.filter(|(run, successor)| successor.is_none() || !has_failed(run));
+        Ok(kept.map(|(run, _)| run).collect())
     }
 
     async fn holder(self, id: &str) -> Option<Holder> {
@@ -171,7 +203,7 @@ impl Around<'_> {
             function,
             is_registered,
             open: None,
-            ended,
+            ended: self.without_replayed(ended).await?,
             latest_event: self.latest_event(id).await?,
         };
         if let Some(run) =

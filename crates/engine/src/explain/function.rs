@@ -30,6 +30,8 @@ pub struct RunFacts {
     pub line: Option<Line>,
     pub holders: Vec<Holder>,
     pub invoked: Option<Invoked>,
+    /// The run that has taken over its work after it failed.
+    pub successor: Option<String>,
     /// The name of an event that it waits for, and the id and the time of the latest one with that name.
     pub latest_event: Option<(String, Option<(String, Timestamp)>)>,
 }
@@ -63,7 +65,7 @@ pub struct Facts {
     pub is_registered: bool,
     /// An open run with its explanation: one that is stuck, or else one that fails, or else the newest.
     pub open: Option<(String, Explanation)>,
-    /// The runs that have ended last, the newest first.
+    /// The runs that have ended last, the newest first, without the failed ones that have a successor.
     pub ended: Vec<api::FunctionRun>,
     pub latest_event: Option<LatestEvent>,
 }

@@ -32,6 +32,8 @@ pub struct FunctionRun {
     /// The name of the step whose failure has ended the run.
     failed_step: Option<String>,
     pub function_id: String,
+    /// Of its first event.
+    pub event_id: String,
     pub app: String,
     attempts_max: u32,
     closed: Option<Closed>,
@@ -67,6 +69,7 @@ impl FunctionRun {
                 .unwrap_or_default(),
             failed_step: state.last_failed_step().map(|step| step.name.clone()),
             function_id: start.function_id.clone(),
+            event_id: start.events.first().map(|event| event.id.clone()).unwrap_or_default(),
             app: start.app.clone(),
             attempts_max: start.attempts_max,
             closed: stored.closed.clone(),
@@ -86,6 +89,10 @@ impl FunctionRun {
 
     pub fn is_open(&self) -> bool {
         self.closed.is_none()
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.closed.as_ref().is_some_and(|closed| closed.status() == FunctionRunStatus::Failed)
     }
 
     /// The invocation that it waits for: the function, the id of the event, and that of the run if it is known.
@@ -112,7 +119,7 @@ impl FunctionRun {
 
 /// Explains a run. It is stuck by the same rule as in lists, which the run itself applies.
 pub fn function_run(run: &FunctionRun, facts: &RunFacts, around: &Surroundings) -> Explanation {
-    let end = run.closed.as_ref().map(|closed| ended(run, closed));
+    let end = run.closed.as_ref().map(|closed| ended(run, closed, facts));
     if let Some(found) = end.or_else(|| whole::refuses_writes(around)) {
         return explanation(vec![found]);
     }
@@ -148,10 +155,10 @@ pub fn function_run(run: &FunctionRun, facts: &RunFacts, around: &Surroundings) 
     explanation(findings)
 }
 
-fn ended(run: &FunctionRun, closed: &Closed) -> Finding {
+fn ended(run: &FunctionRun, closed: &Closed, facts: &RunFacts) -> Finding {
     let (at, error) = (Timestamp(closed.time), || error_text(&closed.output));
     let finding = match closed.status() {
-        FunctionRunStatus::Failed => failed(run, &error()),
+        FunctionRunStatus::Failed => failed(run, &error(), facts),
         FunctionRunStatus::Canceled => {
             let error = error();
             let reason = error.split_once("canceled: ").map_or(&*error, |(_, reason)| reason);
@@ -168,7 +175,7 @@ fn ended(run: &FunctionRun, closed: &Closed) -> Finding {
     finding.since(at)
 }
 
-fn failed(run: &FunctionRun, error: &str) -> Finding {
+fn failed(run: &FunctionRun, error: &str, facts: &RunFacts) -> Finding {
     let finding = Finding::new(
         Condition::Failed,
         Reason::Failed,
@@ -183,6 +190,10 @@ fn failed(run: &FunctionRun, error: &str) -> Finding {
     if run.is_endpoint {
         return finding
             .todo(say("Fix the cause, and send the request again. Every step then runs again."));
+    }
+    if let Some(successor) = &facts.successor {
+        let look = say("Look at the run ").words(run_link(successor));
+        return finding.todo(look.text(", which has taken over this work."));
     }
     let again = say(
         "Fix the cause, and run the function again with the same event: from the beginning, or from a step.",
