@@ -63,6 +63,9 @@ test('a shorter retention asks first, with the number of runs that it removes, a
   await page.getByRole('button', { name: 'Save, and remove 2 closed runs in 24 h' }).click();
   assert.match(await text(page, '#grace-period'), /In 23 h.*older than 1 s.*shortened from 3 days/s);
   await checkPage(brief.path('settings'), 'settings-in-grace-period');
+  assert.equal(await text(page, '#grace-period code'), `steadfast retention undo --namespace ${brief.namespace}`);
+  await page.goto(UI + shop.path('storage'));
+  await page.locator('section.why', { hasText: brief.namespace }).getByRole('link', { name: 'Undo…' }).click();
   await page.getByRole('button', { name: 'Undo, and keep them' }).click();
   await page.locator('#grace-period').waitFor({ state: 'detached' });
   assert.equal(Number((await config()).workflowExecutionRetentionTtl.seconds), 3 * 86_400);

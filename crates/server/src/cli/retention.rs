@@ -80,7 +80,14 @@ async fn set(session: &Session<'_>, retention: Duration) -> Result<(), String> {
         ..Default::default()
     };
     let (namespace, config) = (session.namespace.clone(), Some(config));
-    session.call(UpdateNamespaceRequest { namespace, config, ..Default::default() }).await.map(drop)
+    match session.call(UpdateNamespaceRequest { namespace, config, ..Default::default() }).await {
+        // The API has Temporal's sentence, which names no cause.
+        Err(refusal) if refusal.contains("valid retention period") => Err(format!(
+            "a retention of {} is below the server's minimum, which is 1 h by default; write a longer one, such as 30d or 3mo",
+            precise(retention)
+        )),
+        answer => answer.map(drop),
+    }
 }
 
 async fn show(session: &Session<'_>) -> Result<(), String> {

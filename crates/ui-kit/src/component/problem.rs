@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use proto::steadfast::api::v1::link::Target;
-use proto::steadfast::api::v1::{Action, ActionKind, Level, Problem, Reason};
+use proto::steadfast::api::v1::{Action, ActionKind, ClusterProblem, Level, Problem, Reason};
 
 use super::bulk_link;
 use super::{level_icon, text, workflow_address};
@@ -22,6 +22,15 @@ pub fn shown(view: &View, problem: &Problem) -> Markup {
             (level_icon(problem.level()))
             div { p { (text(view, problem.sentence.as_ref())) } p { (text(view, problem.detail.as_ref())) } }
             div.row { (buttons(view, problem)) }
+        }
+    }
+}
+
+/// What to do about a problem of the server. The API puts commands between backticks.
+pub fn advice(problem: &ClusterProblem) -> Markup {
+    html! {
+        @for (index, part) in problem.advice.split('`').enumerate() {
+            @if index % 2 == 1 { code { (part) } } @else { (part) }
         }
     }
 }

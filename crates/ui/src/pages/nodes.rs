@@ -13,6 +13,7 @@ use proto::steadfast::api::v1::{
 use runbooks::Runbook;
 use ui_kit::account::SERVER_READ;
 use ui_kit::api::Failure;
+use ui_kit::component::problem::advice;
 use ui_kit::component::{icon, level_icon, runbook};
 use ui_kit::view::View;
 use ui_kit::words::{counted, size, span, span_text, time};
@@ -93,7 +94,7 @@ fn problem(view: &View, problem: &ClusterProblem) -> Markup {
     html! {
         b { (problem.summary) } " "
         @if let Some(since) = time(problem.since.as_ref()) { "First seen " (at(view.when(since))) ". " }
-        (problem.advice)
+        (advice(problem))
     }
 }
 

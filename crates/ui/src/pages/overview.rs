@@ -136,7 +136,7 @@ fn of_server(
                 @for problem in problems {
                     li class=(if problem.is_critical { "is-bad" } else { "is-warn" }) {
                         (level_icon(if problem.is_critical { Level::Error } else { Level::Warning }))
-                        div { p { b { (problem.summary) } } p { (problem.advice) } }
+                        div { p { b { (problem.summary) } } p { (problem::advice(problem)) } }
                         div.row { a.btn href=(page) { "Why?" } a.btn href=(help(problem).path()) { "Runbook" } }
                     }
                 }

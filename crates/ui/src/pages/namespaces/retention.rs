@@ -7,6 +7,7 @@ use proto::steadfast::api::v1::{
 };
 use ui_kit::api::Failure;
 use ui_kit::component::form::{Typed, buttons, hidden};
+use ui_kit::component::problem::advice;
 use ui_kit::view::View;
 use ui_kit::words::{counted, span, span_text};
 
@@ -75,7 +76,7 @@ pub(super) fn notice(view: &View, report: &DescribeStorageResponse) -> Markup {
         @for waiting in &report.problems {
             section.why.is-warn id="grace-period" {
                 p.why-say { b { (waiting.summary) } }
-                p.why-more { (waiting.advice) }
+                p.why-more { (advice(waiting)) }
                 form.why-more method="post" action=(view.link(["settings", "undo-retention"])) {
                     button.btn.go { "Undo, and keep them" }
                 }

@@ -14,8 +14,9 @@ use runbooks::Runbook;
 use ui_kit::account::{READ, SERVER_READ};
 use ui_kit::api::Failure;
 use ui_kit::component::failed_call::full_stop;
+use ui_kit::component::problem::advice;
 use ui_kit::component::{icon, runbook};
-use ui_kit::view::View;
+use ui_kit::view::{View, segment};
 use ui_kit::words::size;
 
 use crate::frame::{Page, Place};
@@ -75,7 +76,11 @@ fn problem(problem: &ClusterProblem) -> Markup {
     html! {
         section class={ "why " (class) } {
             p.why-say { (icon(shape)) b { (problem.summary) } }
-            p.why-more { (problem.advice) }
+            p.why-more { (advice(problem)) }
+            // That of the audit log has no subject.
+            @if problem.reason == "RetentionShortened" && !problem.subject.is_empty() {
+                p.why-more { a.btn href={ "/namespaces/" (segment(&problem.subject)) "/settings" } { "Undo…" } }
+            }
             (runbook(Runbook::for_storage(problem)))
         }
     }
