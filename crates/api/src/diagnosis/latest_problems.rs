@@ -25,6 +25,8 @@ const MANY: i64 = 1000;
 const OLD_MAX_WITH_FEW: Duration = Duration::from_secs(60);
 /// So long, callers get an old answer while the server looks for a new one.
 const USED_FOR: Duration = Duration::from_secs(15);
+/// The caller who begins that search waits so long for it, because an operator wants to see what a remedy has done.
+const RENEWAL_WAIT: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Debug)]
 struct Latest {
@@ -59,14 +61,20 @@ impl LatestProblems {
             {
                 return Ok(latest.answer.clone());
             }
-            Some(latest) if now < latest.fresh_until + USED_FOR => {
-                latest.is_renewed = true;
-                tokio::spawn(async move {
+            Some(stale) if now < stale.fresh_until + USED_FOR => {
+                stale.is_renewed = true;
+                let old = stale.answer.clone();
+                drop(latest);
+                let renewal = tokio::spawn(async move {
                     // In a task of its own: after a panic, the next caller must get a new answer too.
-                    let found = tokio::spawn(timed(find)).await;
-                    *turn.lock().await = found.ok().and_then(Result::ok);
+                    let found = tokio::spawn(timed(find)).await.ok().and_then(Result::ok);
+                    turn.lock().await.clone_from(&found);
+                    found
                 });
-                return Ok(latest.answer.clone());
+                return Ok(match tokio::time::timeout(RENEWAL_WAIT, renewal).await {
+                    Ok(Ok(Some(new))) => new.answer,
+                    _ => old,
+                });
             }
             _ => {}
         }
@@ -141,6 +149,25 @@ mod tests {
         for (accept_old, expected) in [(true, 1), (false, 2)] {
             let found = latest.get(namespace, accept_old, std::future::ready(Ok(answer(2)))).await;
             assert_eq!(found.unwrap(), answer(expected));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_caller_waits_only_for_a_quick_renewal() {
+        let answer = |stuck_count| ListProblemsResponse { stuck_count, ..Default::default() };
+        for (takes, expected) in [(RENEWAL_WAIT / 2, 2), (RENEWAL_WAIT * 2, 1)] {
+            let (latest, namespace, now) = (LatestProblems::default(), Uuid::nil(), Instant::now());
+            *latest.turn(namespace).lock().await = Some(Latest {
+                answer: answer(1),
+                fresh_until: now,
+                old_until: now,
+                is_renewed: false,
+            });
+            let find = async move {
+                tokio::time::sleep(takes).await;
+                Ok(answer(2))
+            };
+            assert_eq!(latest.get(namespace, false, find).await.unwrap(), answer(expected));
         }
     }
 
