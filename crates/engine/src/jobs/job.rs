@@ -373,7 +373,7 @@ impl Transaction<'_> {
         if job.children.is_some() {
             self.remove_all(keys.children(job.number).done())?;
         }
-        Ok(())
+        self.remove_index_of_children(job)
     }
 
     fn remove_row_and_id(&mut self, queue: Queue, number: u64, id: &str) {

@@ -134,6 +134,11 @@ impl Keys {
         self.children(job).bytes(&[state as u8])
     }
 
+    /// By state, and a digest of the child's queue and id: the key of the row of a child that has ended.
+    pub(super) fn ended_children(self, job: u64) -> Key {
+        self.of(16).number(job)
+    }
+
     /// The `Holder` of a deduplication id.
     pub(super) fn holder(self, id: &str) -> Bytes {
         self.of(5).text(id).done()

@@ -10,7 +10,7 @@ use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::keys::Key;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::set_of;
-use crate::jobs::transaction::{Decided, PAGE, Transaction, decode};
+use crate::jobs::transaction::{Decided, Transaction};
 use crate::values::formats::queue_set::{ChildChange, ChildNews, Link};
 
 impl OpenJob {
@@ -197,7 +197,7 @@ impl Transaction<'_> {
             && let Some(mut parent) = self.parent_of(child)?.filter(|it| it.queue == child.queue)
         {
             let news = self.news_of(child, ChildChange::Left, None);
-            self.move_row(&mut parent, &news, Some(ChildState::Pending));
+            self.move_row(&mut parent, &news, Some(ChildState::Pending))?;
             return Ok(Some(parent));
         }
         self.leave_parent(child).map(|_| None)
@@ -236,31 +236,9 @@ impl Transaction<'_> {
         from: Option<ChildState>,
     ) -> Decided<()> {
         if from.is_none() {
-            self.forget_failure_of_namesake(parent, news)?;
+            self.meet_namesakes(parent, news)?;
         }
-        self.move_row(parent, news, from);
-        Ok(())
-    }
-
-    /// A failed child was removed, and a new one has its id. The old failure would keep the parent from completing for ever.
-    /// Each child of a flow comes here, so this only searches one page of failures.
-    fn forget_failure_of_namesake(
-        &mut self,
-        parent: &mut OpenJob,
-        news: &ChildNews,
-    ) -> Decided<()> {
-        if parent.child_counts().failed == 0 {
-            return Ok(());
-        }
-        let failed = self.children_of_set(parent, ChildState::Failed, &news.child.queue);
-        for (key, row) in self.rows.scan(failed.number(news.queue_number.into()).range(), PAGE)? {
-            if decode::<Child>(row)?.id == news.child.id {
-                self.remove(key);
-                let count = count_of(parent.children.get_or_insert_default(), ChildState::Failed);
-                *count = count.saturating_sub(1);
-            }
-        }
-        Ok(())
+        self.move_row(parent, news, from)
     }
 
     /// A child has ended, has left, or runs again.
@@ -276,7 +254,7 @@ impl Transaction<'_> {
             parent.deferred_error = Some(format!("child {queue}:{id} failed"));
             parent.failed_child = Some(JobKey { queue, id });
         }
-        self.move_row(parent, news, Some(from));
+        self.move_row(parent, news, Some(from))?;
         match (change, on_failure, parent.state()) {
             (ChildChange::Failed, OnFailure::Fail, JobState::Delayed) => {
                 self.move_to_wait(parent, Side::Front)
@@ -287,17 +265,21 @@ impl Transaction<'_> {
     }
 
     /// Moves the row of a child to the state that the news has, or removes it.
-    fn move_row(&mut self, parent: &mut OpenJob, news: &ChildNews, from: Option<ChildState>) {
+    fn move_row(
+        &mut self,
+        parent: &mut OpenJob,
+        news: &ChildNews,
+        from: Option<ChildState>,
+    ) -> Decided<()> {
         if let Some(from) = from {
-            self.remove(self.child_key(parent, news, from).done());
-            let count = count_of(parent.children.get_or_insert_default(), from);
-            *count = count.saturating_sub(1);
+            let row = self.child_key(parent, news, from).done();
+            self.remove_child_row(parent, &news.child, from, row);
         }
         if news.state.is_some() {
-            self.put(self.child_key(parent, news, news.state()).done(), &news.child);
-            *count_of(parent.children.get_or_insert_default(), news.state()) += 1;
+            self.put_child_row(parent, news)?;
         }
         self.save(parent);
+        Ok(())
     }
 
     /// The prefix of the rows for children that are in the set of this queue.
@@ -336,14 +318,5 @@ impl Transaction<'_> {
             }
             _ => Ok(()),
         }
-    }
-}
-
-fn count_of(counts: &mut ChildCounts, state: ChildState) -> &mut u64 {
-    match state {
-        ChildState::Pending => &mut counts.pending,
-        ChildState::Completed => &mut counts.completed,
-        ChildState::Ignored => &mut counts.ignored,
-        ChildState::Failed => &mut counts.failed,
     }
 }

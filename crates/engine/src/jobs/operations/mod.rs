@@ -10,6 +10,7 @@ mod flow;
 mod history;
 mod log;
 mod many;
+mod namesakes;
 mod parts;
 mod removal;
 mod remove;

@@ -1,20 +1,52 @@
 //! `stageFlow` and `addFlow`: a flow that is added in parts, as [steps](super::steps).
 //!
 //! Each parent is *held* from its own part until all parts are added. So it never runs with only some of its children.
+//!
+//! Before a part is added, the sets of its distant parents say whether they have them. A job without its parent is an *orphan*.
+//! A later part may have that parent. So the parent hears of the orphan again with the part's release, which comes before its own.
 
-use proto::steadfast::jobs::v1::{AddFlow, Child, GivenId, JobKey, NewJob, RefusedJob, StageFlow};
+use std::collections::{BTreeMap, BTreeSet};
+
+use proto::steadfast::jobs::v1::{
+    AddFlow, Child, GivenId, JobKey, JobState, NewJob, RefusedJob, StageFlow,
+};
 
 use super::add::Added;
 use crate::jobs::job::OpenJob;
 use crate::jobs::refusal::Refusal;
-use crate::jobs::transaction::{Decided, Stop, Transaction};
+use crate::jobs::transaction::{Decided, Stop, Transaction, job_event};
 use crate::jobs::{keys, set_of};
-use crate::values::formats::queue_set::{ChildChange, ChildNews, Step, StepDone, StepKind};
+use crate::values::formats::queue_set::{
+    ChildChange, ChildNews, Step, StepDone, StepKind, StoredFlow,
+};
+
+impl StoredFlow {
+    fn has_begun(&self) -> bool {
+        self.next_step > 0 || self.asked > 0
+    }
+}
+
+impl Step {
+    /// The step that looks for the parents of its jobs in the next other set, if `asked` sets are not all.
+    pub(super) fn search_for_parents(&self, asked: usize) -> Option<Self> {
+        let mut by_set = BTreeMap::<&str, BTreeSet<(&String, &String)>>::new();
+        for parent in self.jobs.iter().filter_map(|job| job.parent.as_ref()) {
+            by_set.entry(set_of(&parent.queue)).or_default().insert((&parent.queue, &parent.id));
+        }
+        by_set.remove(self.set.as_str());
+        let (set, parents) = by_set.into_iter().nth(asked)?;
+        let parents = parents
+            .into_iter()
+            .map(|(queue, id)| JobKey { queue: queue.clone(), id: id.clone() })
+            .collect();
+        Some(Self { set: set.to_owned(), kind: StepKind::Find.into(), parents, ..Self::default() })
+    }
+}
 
 impl Transaction<'_> {
     pub(super) fn stage_flow(&mut self, stage: &StageFlow) -> Decided<()> {
         let mut flow = self.flow(&stage.id)?.map_or_else(|| self.new_flow(), Ok)?;
-        if flow.next_step > 0 {
+        if flow.has_begun() {
             return Err(Refusal::invalid(format!("the flow {} is added already", stage.id)).into());
         }
         let mut jobs = stage.jobs.clone();
@@ -33,7 +65,7 @@ impl Transaction<'_> {
 
     pub(super) fn add_flow(&mut self, add: &AddFlow) -> Decided<()> {
         let (flow, parts) = (self.flow(&add.id)?.unwrap_or_default(), u64::from(add.parts));
-        if flow.next_step > 0 {
+        if flow.has_begun() {
             return Ok(());
         }
         if parts == 0 || (flow.parts, flow.end_step) != (parts, parts) {
@@ -46,9 +78,16 @@ impl Transaction<'_> {
         self.next_step(&add.id, flow)
     }
 
+    pub(super) fn find_parents(&mut self, parents: &[JobKey]) -> Decided<StepDone> {
+        let missing = self.each(parents, |this, key| {
+            Ok(this.find_in(&key.queue, &key.id)?.is_none().then(|| key.clone()))
+        })?;
+        Ok(StepDone { missing: missing.into_iter().flatten().collect(), ..StepDone::default() })
+    }
+
     /// A job that is refused does not stop the others, because the parts before it are added already.
-    pub(super) fn add_part(&mut self, step: &Step) -> Decided<StepDone> {
-        let (mut held, mut refused) = (Vec::new(), Vec::new());
+    pub(super) fn add_part(&mut self, step: &Step, missing: &[JobKey]) -> Decided<StepDone> {
+        let (mut held, mut refused, mut orphans) = (Vec::new(), Vec::new(), Vec::new());
         let ids = self.add_all(&step.jobs, |this, queue, job| {
             let key = JobKey { queue: queue.to_owned(), id: job.id().to_owned() };
             let added = match this.add_or_refuse(queue, job) {
@@ -57,7 +96,12 @@ impl Transaction<'_> {
                     | Refusal::ParentTaken(_)
                     | Refusal::GroupFull(_)),
                 )) => {
-                    this.tell_refusal(&key, job, &refusal)?;
+                    if let Some(news) = news_of_refusal(&key, job, &refusal) {
+                        if matches!(refusal, Refusal::ParentNotFound { .. }) {
+                            orphans.push(news.clone());
+                        }
+                        this.send_news(news)?;
+                    }
                     refused.push(RefusedJob {
                         job: Some(key.clone()),
                         refusal: Some((&refusal).into()),
@@ -66,6 +110,9 @@ impl Transaction<'_> {
                 }
                 added => added?,
             };
+            if let Added::As(id) | Added::FailedChild(id) = &added {
+                orphans.extend(this.note_orphan(queue, id, job, missing)?);
+            }
             if job.waits_for_children
                 && let Some(mut parent) = this.find_in(queue, &key.id)?
             {
@@ -77,9 +124,11 @@ impl Transaction<'_> {
         })?;
         let given = (0..).zip(ids).zip(&step.jobs).filter(|((_, id), job)| id != job.id());
         let ids = given.map(|((index, id), _)| GivenId { index, id }).collect();
-        let release =
-            Step { set: step.set.clone(), kind: StepKind::Release.into(), held, ..Step::default() };
-        let next = if release.held.is_empty() { Vec::new() } else { vec![release] };
+        let mut next = Vec::new();
+        if !held.is_empty() || !orphans.is_empty() {
+            let (set, kind) = (step.set.clone(), StepKind::Release.into());
+            next.push(Step { set, kind, held, orphans, ..Step::default() });
+        }
         Ok(StepDone { next, refused, ids, jobs: step.jobs.len() as u64, ..StepDone::default() })
     }
 
@@ -100,15 +149,41 @@ impl Transaction<'_> {
         self.add(name, job)
     }
 
-    fn tell_refusal(&mut self, key: &JobKey, job: &NewJob, refusal: &Refusal) -> Decided<()> {
-        let Some(parent) = &job.parent else { return Ok(()) };
-        let (queue, id, error) = (key.queue.clone(), key.id.clone(), Some(refusal.to_string()));
-        self.send_news(ChildNews {
-            parent: JobKey { queue: parent.queue.clone(), id: parent.id.clone() },
-            child: Child { queue, id, result: None, error },
-            change: ChildChange::Refused.into(),
-            ..ChildNews::default()
-        })
+    /// If the parent of a job is among the `missing`: emits an event, and returns what that parent hears if the job is gone too soon.
+    fn note_orphan(
+        &mut self,
+        name: &str,
+        id: &str,
+        job: &NewJob,
+        missing: &[JobKey],
+    ) -> Decided<Option<ChildNews>> {
+        let Some(parent) = &job.parent else { return Ok(None) };
+        if !missing.iter().any(|key| key.id == parent.id && key.queue == parent.queue) {
+            return Ok(None);
+        }
+        let queue = self.queue_or_new(name)?;
+        self.emit(queue, &job_event("parent-missing", id));
+        let key = JobKey { queue: name.to_owned(), id: id.to_owned() };
+        let refusal = Refusal::invalid("it came before its parent, and is gone");
+        Ok(news_of_refusal(&key, job, &refusal))
+    }
+
+    /// All parts are added. The parent of an orphan adopts it, or gets the `refusal` if the orphan does not exist.
+    pub(super) fn reunite(&mut self, refusal: &ChildNews) -> Decided<()> {
+        let Child { queue, id, .. } = &refusal.child;
+        let is_meant = |job: &OpenJob| {
+            job.has_distant_parent() && job.is_child_of(&refusal.parent.queue, &refusal.parent.id)
+        };
+        let Some(mut child) = self.find_in(queue, id)?.filter(is_meant) else {
+            return self.send_news(refusal.clone());
+        };
+        let parent = child.parent.clone().unwrap_or_default();
+        self.adopt(&mut child, &parent)?;
+        self.save(&mut child);
+        if child.state() == JobState::Failed {
+            self.tell_parent_of_old_failure(queue, id)?;
+        }
+        Ok(())
     }
 
     /// A parent that has come with the flow fails. One that has existed before is the caller's business, who gets the refusal.
@@ -148,4 +223,15 @@ impl Transaction<'_> {
         })?;
         Ok(())
     }
+}
+
+fn news_of_refusal(key: &JobKey, job: &NewJob, refusal: &Refusal) -> Option<ChildNews> {
+    let parent = job.parent.as_ref()?;
+    let (queue, id, error) = (key.queue.clone(), key.id.clone(), Some(refusal.to_string()));
+    Some(ChildNews {
+        parent: JobKey { queue: parent.queue.clone(), id: parent.id.clone() },
+        child: Child { queue, id, result: None, error },
+        change: ChildChange::Refused.into(),
+        ..ChildNews::default()
+    })
 }

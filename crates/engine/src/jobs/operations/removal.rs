@@ -115,6 +115,7 @@ impl Transaction<'_> {
 
     /// Removes a job, but leaves its rows of children for its `Family`.
     pub(super) fn remove_before_children(&mut self, job: &mut OpenJob) -> Decided<()> {
+        self.remove_index_of_children(job)?;
         job.children = None;
         self.remove_one(job)
     }

@@ -57,14 +57,21 @@ impl Transaction<'_> {
     /// Sends the next step of a flow, or ends it. Saves the flow.
     pub(super) fn next_step(&mut self, id: &str, mut flow: StoredFlow) -> Decided<()> {
         (flow.expires_at, flow.copies) = (None, 0);
+        let mut missing = Vec::new();
         let step = if flow.then.is_some() && flow.error.is_some() {
             None
         } else if flow.next_step < flow.end_step {
             let key = keys::steps(flow.number).number(flow.next_step).done();
-            let step = self.get(&key)?;
-            self.remove(key);
-            flow.next_step += 1;
-            Some(step.ok_or(Refusal::Damaged)?)
+            let step: Step = self.get(&key)?.ok_or(Refusal::Damaged)?;
+            if let Some(find) = step.search_for_parents(flow.asked as usize) {
+                flow.asked += 1;
+                Some(find)
+            } else {
+                self.remove(key);
+                flow.next_step += 1;
+                (flow.asked, missing) = (0, std::mem::take(&mut flow.missing));
+                Some(step)
+            }
         } else {
             flow.then.take()
         };
@@ -74,7 +81,7 @@ impl Transaction<'_> {
         };
         self.put(keys::flows().text(id).done(), &flow);
         let to = step.set.clone();
-        let order = StepOrder { flow: id.to_owned(), step, error: flow.error };
+        let order = StepOrder { flow: id.to_owned(), step, error: flow.error, missing };
         self.send_note(&to, note::Kind::Step(Box::new(order)))
     }
 
@@ -90,6 +97,7 @@ impl Transaction<'_> {
         flow.state.refused.extend(done.refused);
         flow.state.refused.truncate(REFUSED_MAX);
         flow.jobs += done.jobs;
+        flow.missing.extend(done.missing);
         flow.error = flow.error.or(done.error);
         flow.copies += 1;
         if flow.copies >= done.copies {
@@ -105,8 +113,10 @@ impl Transaction<'_> {
     pub(super) fn take_step(&mut self, from: &str, order: &StepOrder) -> Decided<()> {
         let step = &order.step;
         let done = match step.kind() {
-            StepKind::Add => self.add_part(step)?,
+            StepKind::Add => self.add_part(step, &order.missing)?,
+            StepKind::Find => self.find_parents(&step.parents)?,
             StepKind::Release => {
+                self.each(&step.orphans, Self::reunite)?;
                 self.end_holds(&step.held, order.error.as_deref())?;
                 StepDone::default()
             }

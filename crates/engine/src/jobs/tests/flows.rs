@@ -277,6 +277,85 @@ fn a_flow_that_is_added_again_counts_no_child_twice() {
 }
 
 #[test]
+fn a_child_that_is_removed_and_added_again_counts_once_with_its_last_outcome() {
+    let ends = [
+        ("wait", "complete", "result", "completed"),
+        ("ignore", "fail", "error", "ignored"),
+        ("fail", "fail", "error", "failed"),
+    ];
+    for queue in ["near", "{a}q"] {
+        for (on_failure, report, field, state) in ends {
+            let (mut sets, root) = (Sets::new(), parent("q", "p"));
+            sets.call(&format!("q add {root}"));
+            let mut jobs = children(queue, 2 * PAGE, &root);
+            for job in &mut jobs {
+                job["parent"]["onFailure"] = json!(on_failure);
+            }
+            for round in ["first", "second", "last"] {
+                jobs.reverse();
+                add(&mut sets, round, &jobs);
+                for _ in &jobs {
+                    let id = take(&mut sets, queue)["id"].clone();
+                    sets.call(&format!("{queue} {report} {}", json!({"id": id, field: round})));
+                    sets.call(&format!("{queue} remove {}", json!({"id": id})));
+                }
+                sets.worlds[0].crash();
+            }
+            let found = sets.call(&format!("q children {}", json!({"id": "p", "state": state})));
+            let outcomes = found["children"].as_array().unwrap().iter().map(|it| text(&it[field]));
+            assert_eq!(Vec::from_iter(outcomes), ["last"; 2 * PAGE], "{queue}, {state}");
+            assert_eq!(found["count"], 2 * PAGE);
+            sets.call(r#"q remove {"id": "p"}"#);
+            assert_no_trace(&mut sets);
+        }
+    }
+}
+
+#[test]
+fn a_parent_waits_for_a_child_with_another_tag_that_comes_before_it() {
+    for seed in crate::tests::random::seeds(5) {
+        let (mut sets, root) = (Sets::with_faults(seed), parent("q", "p"));
+        let mut middle = child("{a}q", "m", &root);
+        middle["waitsForChildren"] = json!(true);
+        let mut leaves = children("{b}q", 2, &middle);
+        leaves[0]["history"] = json!({"state": "completed", "result": 1});
+        begin(&mut sets, "f", &[leaves, vec![middle.clone(), root.clone()]].concat());
+        assert_eq!(sets.call_only(r#"q addFlow {"id": "f", "parts": 3}"#), json!({}));
+        assert_eq!(end_of(&mut sets, "q", "f")["refused"], json!([]));
+        for (queue, above, completed) in [("{b}q", &middle, 2), ("{a}q", &root, 1)] {
+            assert_eq!(get(&mut sets, above)["state"], "waiting-children");
+            run(&mut sets, queue, "complete");
+            assert_eq!(get(&mut sets, above)["children"]["completed"], completed);
+        }
+        sets.call(r#"q remove {"id": "p"}"#);
+        assert_no_trace(&mut sets);
+    }
+}
+
+#[test]
+fn a_parent_fails_if_a_child_that_comes_before_it_is_refused_or_gone() {
+    for queue in ["q", "{a}q"] {
+        let (mut sets, root) = (Sets::new(), parent("q", "p"));
+        let mut jobs = children(queue, PAGE, &root);
+        jobs[0]["history"] = json!({"state": "completed", "isRemoved": true});
+        add(&mut sets, "f", &[jobs, vec![root.clone()]].concat());
+        assert!(text(&get(&mut sets, &root)["deferredError"]).contains("c0 was not added"));
+    }
+}
+
+#[test]
+fn an_event_names_a_child_whose_parent_with_another_tag_is_missing() {
+    let (mut sets, root) = (Sets::new(), parent("q", "p"));
+    let lost = child("{a}q", "lost", &parent("{b}q", "gone"));
+    add(&mut sets, "f", &[root.clone(), child("{a}q", "wanted", &root), lost]);
+    let found = sets.call(r#"{a}q events {"after": "0"}"#);
+    let events = found["events"].as_array().unwrap().iter();
+    let named = events.filter(|it| it["event"] == "parent-missing").map(|it| text(&it["jobId"]));
+    assert_eq!(Vec::from_iter(named), ["lost"]);
+    assert_eq!(count_jobs(&mut sets), 3);
+}
+
+#[test]
 fn a_running_job_gets_a_child_with_another_tag() {
     let (mut sets, root) = (Sets::new(), json!({"queue": "{b}q", "id": "1"}));
     sets.call("{b}q add");
