@@ -98,7 +98,7 @@ async function addStaged(backend, jobs) {
 
 /**
  * The jobs that cannot be added because a parent outside of the flow is missing, each with the job that names this parent.
- * The server only finds that out when other parts are added already, and never for a parent with another tag.
+ * The server only finds that out when other parts are added already, and refuses no job whose parent has another tag.
  * @param {Backend} backend
  * @param {FlowJob[]} jobs
  */

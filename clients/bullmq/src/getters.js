@@ -2,6 +2,7 @@
 // The part of a backend that only reads.
 const { Base } = require('./base');
 const { eventFields, jobJson, keyOf, schedulerFields, text, whole } = require('./convert');
+const { numberOf, placeOf } = require('./cursors');
 const { endless } = require('./patience');
 
 const PAGE = 1000;
@@ -26,16 +27,19 @@ class Getters extends Base {
   #wanted;
   #position;
 
-  /** A span of the items that an operation lists under `field`. */
-  async #list(operation, field, args, { skip, count } = { skip: 0, count: Infinity }) {
+  /** A span of the items that an operation lists under `field`, and the cursor after them. */
+  async #slice(operation, field, args, { skip, count, cursor } = { skip: 0, count: Infinity }) {
     const items = [];
-    let cursor;
     while (items.length < count) {
       const page = await this.call(operation, { ...args, cursor, skip: cursor ? 0 : skip, limit: Math.min(count - items.length, PAGE) });
       items.push(...page[field]);
       if (!(cursor = page.cursor)) break;
     }
-    return items;
+    return { items, cursor };
+  }
+
+  async #list(...args) {
+    return (await this.#slice(...args)).items;
   }
 
   /** A job as the protocol has it. */
@@ -147,19 +151,14 @@ class Getters extends Base {
     return byKey(await this.#children(id, 'ignored'), errorOf);
   }
 
-  /** Some children, and the cursor for the next ones, or 0. New ones before the cursor only cause repeats, which Redis has, too. */
-  async #page(id, type, skip, count) {
-    // One more says whether there is a next page.
-    const children = await this.#children(id, type, { skip, count: count + 1 });
-    return [children.slice(0, count), children.length > count ? skip + count : 0];
-  }
-
-  /** As `#page`. This list shrinks while the caller reads it. So the cursor counts from its end, and children that leave hide no others. */
-  async #pendingPage(id, cursor, count) {
-    const left = cursor || (await this.getDependencyCounts(id, ['unprocessed']))[0];
-    const skip = Math.max(0, left - count);
-    const children = await this.#list('children', 'children', { id: text(id), state: 'pending', reverse: true }, { skip, count: left - skip });
-    return [children.reverse(), skip];
+  /** Some children, and BullMQ's cursor for the next ones, or 0. */
+  async #page(id, type, number, count) {
+    const list = this.toKey(`${id}:${type}`);
+    const read = (wanted) => this.#slice('children', 'children', { id: text(id), state: CHILD_STATES[type] }, wanted);
+    const place = await placeOf(list, Number(number) || 0, async (skip) => (await read({ skip, count: 1 })).cursor);
+    const { items, cursor } = await read({ ...place, count });
+    const hasMore = cursor && (await read({ cursor, count: 1 })).items.length > 0;
+    return [items, hasMore ? numberOf(list, place.skip + items.length, cursor) : 0];
   }
 
   async getDependencies(id, options = {}) {
@@ -167,7 +166,7 @@ class Getters extends Base {
     const answer = {};
     const read = async (type) => {
       const [cursor, count] = options[type] ? [options[type].cursor ?? 0, options[type].count || 20] : [0, Infinity];
-      const [page, next] = await (type === 'unprocessed' && options[type] ? this.#pendingPage(id, cursor, count) : this.#page(id, type, cursor, count));
+      const [page, next] = await this.#page(id, type, cursor, count);
       answer[type] = type === 'processed' ? byKey(page, resultOf) : type === 'ignored' ? byKey(page, errorOf) : page.map(keyOf);
       if (options[type]) answer[`next${type[0].toUpperCase()}${type.slice(1)}Cursor`] = next;
     };

@@ -3,7 +3,7 @@ const { Backend } = require('./backend');
 const { inBatches } = require('./batches');
 const { Connection } = require('./connection');
 const { Databases } = require('./databases');
-const { isDefault, preload, refusesRedis } = require('./preload');
+const { isDefault, preload, refusesRedis, watchRedis } = require('./preload');
 const { handDown, inherited } = require('./sandbox');
 
 /** `isForAll` says whether the factory that this returns is BullMQ's default. Only then do sandboxes get the same. */
@@ -20,7 +20,8 @@ function factoryOf(
   const connection = new Connection({ url, namespace, apiKey, tls, timeoutMs, isSandbox: inherited !== undefined });
   const databases = new Databases();
   const inheritance = () => ({ options: { url, namespace, timeoutMs, ...connection.plainCredentials() }, refusesRedis: refusesRedis() });
-  function factory(name, options, { withBlockingConnection = false, blocking = false } = {}) {
+  // A wrapper may drop the third argument. A worker's options say the same.
+  function factory(name, options, { withBlockingConnection = false, blocking = false } = { withBlockingConnection: options.blockingConnection }) {
     const backend = new Backend(connection, name, options);
     if (name) databases.note(backend.qualifiedName, options.connection);
     if (withBlockingConnection && isForAll(factory)) handDown(options, inheritance);
@@ -32,7 +33,12 @@ function factoryOf(
 }
 
 /** See index.d.ts. */
-const steadfast = (options = {}) => factoryOf(options, isDefault);
+function steadfast(options = {}) {
+  const factory = factoryOf(options, isDefault);
+  // By then the program has made it the default, if it wants to.
+  void Promise.resolve(factory).then(watchRedis);
+  return factory;
+}
 
 /** See index.d.ts. */
 function register(options) {

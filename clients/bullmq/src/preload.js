@@ -10,9 +10,12 @@ const { dirname, join } = require('node:path');
 const CHOOSES_BACKEND = /[\\/]utils[\\/]create-backend\.js$/;
 const CONNECTS_TO_REDIS = /[\\/]classes[\\/]redis-connection\.js$/;
 const QUEUE_OF_BULL = /[\\/]bull[\\/]lib[\\/]queue\.js$/;
+const HAS_WORKER = /[\\/]classes[\\/]worker\.js$/;
 
 /** All copies of this package share it, so that the last `preload` counts. @type {{ current?: Preloaded }} */
 const shared = (/** @type {any} */ (globalThis)[Symbol.for('steadfast-bullmq.preload')] ??= {});
+
+const allowsRedis = () => /^(1|true|yes)$/i.test(process.env.STEADFAST_JOBS_ALLOW_REDIS?.trim() ?? '');
 
 const loadedModules = () => Object.values(require.cache ?? {}).filter((module) => module !== undefined);
 
@@ -23,18 +26,19 @@ const loadedModules = () => Object.values(require.cache ?? {}).filter((module) =
 function preload(factory, refusesRedis) {
   const isFirst = shared.current === undefined;
   shared.current = { factory, refusesRedis };
-  for (const module of loadedModules()) {
-    serve(module);
-    if (isFirst) guard(module);
-  }
-  if (!isFirst) return;
+  if (isFirst) forEachModule((module) => (serve(module), guard(module)));
+  else loadedModules().forEach(serve);
+}
+
+/** @param {(module: NodeJS.Module) => void} visit It gets the modules that are loaded, and all later ones. */
+function forEachModule(visit) {
+  loadedModules().forEach(visit);
   // Node 20 has no public hook for `require`.
   const prototype = /** @type {any} */ (Module.prototype);
   const { load } = prototype;
   prototype.load = function (/** @type {unknown[]} */ ...args) {
     const result = load.apply(this, args);
-    serve(this);
-    guard(this);
+    visit(this);
     return result;
   };
 }
@@ -61,7 +65,7 @@ function guard(module) {
 function guarded(constructor, library, filename) {
   let hasWarned = false;
   const object = () => {
-    if (/^(1|true|yes)$/i.test(process.env.STEADFAST_JOBS_ALLOW_REDIS?.trim() ?? '')) return;
+    if (allowsRedis()) return;
     const message = `${library} cannot use Steadfast, so its jobs go to Redis (${filename}). Upgrade it to BullMQ 6, or set STEADFAST_JOBS_ALLOW_REDIS=1.`;
     if (shared.current?.refusesRedis) throw new Error(message);
     if (!hasWarned) process.emitWarning(message);
@@ -78,4 +82,46 @@ const isDefault = (factory) => loadedModules().some((it) => CHOOSES_BACKEND.test
 
 const refusesRedis = () => shared.current?.refusesRedis ?? false;
 
-module.exports = { isDefault, preload, refusesRedis };
+let watchesRedis = false;
+
+/** A default does not reach earlier queues, or other copies of BullMQ. Warns when the first of them uses Redis. @param {Factory} factory */
+function watchRedis(factory) {
+  if (watchesRedis || !isDefault(factory)) return;
+  watchesRedis = true;
+  let hasWarned = false;
+  forEachModule(({ filename, exports }) => {
+    const prototype = CONNECTS_TO_REDIS.test(filename) && exports.RedisConnection?.prototype;
+    const client = prototype && Object.getOwnPropertyDescriptor(prototype, 'client')?.get;
+    if (!client) return;
+    const message = `A queue uses Redis (${filename}). If it was made before setDefaultBackendFactory, or by another copy of BullMQ, preload steadfast-bullmq/register. If it is on purpose, set STEADFAST_JOBS_ALLOW_REDIS=1.`;
+    Object.defineProperty(prototype, 'client', {
+      get() {
+        if (!hasWarned && !allowsRedis()) process.emitWarning(message);
+        hasWarned = true;
+        return client.call(this);
+      },
+    });
+  });
+}
+
+/** The backends that have not seen their workers. @type {WeakSet<object>} */
+const seeking = new WeakSet();
+/** The prototypes of `Worker` that look into `seeking`. @type {WeakSet<object>} */
+const hooked = new WeakSet();
+
+/** Gives a backend its worker when that begins to run. @param {{ serve(worker: unknown): void }} backend */
+function seekWorker(backend) {
+  seeking.add(backend);
+  for (const { filename, exports } of loadedModules()) {
+    const prototype = HAS_WORKER.test(filename) && exports.Worker?.prototype;
+    if (!prototype?.createBackend || hooked.has(prototype)) continue;
+    hooked.add(prototype);
+    const { run } = prototype;
+    prototype.run = function (/** @type {unknown[]} */ ...args) {
+      if (seeking.delete(this.backend)) this.backend.serve(this);
+      return run.apply(this, args);
+    };
+  }
+}
+
+module.exports = { isDefault, preload, refusesRedis, seekWorker, watchRedis };

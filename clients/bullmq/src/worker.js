@@ -9,6 +9,7 @@ const { COUNT_MAX, jobJson, keepOf, metricsMinutesOf, queueOf, rateLimitOf, text
 const { asBullMq, isAway } = require('./errors');
 const { Getters } = require('./getters');
 const { HandOver, elapsed } = require('./hand-over');
+const { seekWorker } = require('./preload');
 
 const WAIT_MAX_MS = 60_000;
 /** For so long after its last job, a wait of a worker takes a job without asking it. */
@@ -59,10 +60,13 @@ class WorkerBackend extends Getters {
   #taking = new Set();
   /** Whether a job has begun since the last wait. */
   #isBusy = false;
+  #lacksWorker = false;
 
   /** `caller` has called the factory. It is the `Worker`, unless the program has wrapped the factory. */
   serve(caller) {
-    if (typeof caller?.processJob === 'function') this.#handOver.guard(caller);
+    this.#lacksWorker = typeof caller?.processJob !== 'function';
+    if (this.#lacksWorker) seekWorker(this);
+    else this.#handOver.guard(caller);
   }
 
   #take(token, worker = this.options.name) {
@@ -131,6 +135,11 @@ class WorkerBackend extends Getters {
   }
 
   async moveToActive(token, name) {
+    // `seekWorker` does not reach a bundle. A worker that has one job at a time needs no guard.
+    if (this.#lacksWorker && this.options.concurrency > 1 && WORKER_TOKEN.test(token)) {
+      this.#lacksWorker = false;
+      process.emitWarning(`A wrapper of the backend factory hides the worker of ${this.name}, so jobs behind a blocking one can run twice. Call the factory with factory.apply(this, args).`);
+    }
     const [take, waitMs] = [this.#take(token, name), this.#waitMs];
     this.#waitMs = 0;
     return (await (waitMs > 0 ? this.#takeNext(take, waitMs) : this.#takeNow(take))).result;

@@ -1,13 +1,14 @@
 'use strict';
 // A process with an idle worker for the queue NAME, for idle.test.js. It tells its parent what happens.
 //
-//   node busy-process.js URL NAME LOCK_MS CONCURRENCY
+//   node busy-process.js URL NAME LOCK_MS CONCURRENCY [wrapped]
 const { existsSync } = require('node:fs');
 const { Worker, setDefaultBackendFactory } = require('bullmq');
 const { steadfast } = require('..');
 
-const [url, name, lockMs, concurrency] = process.argv.slice(2);
-setDefaultBackendFactory(steadfast({ url }));
+const [url, name, lockMs, concurrency, wrapped] = process.argv.slice(2);
+const factory = steadfast({ url });
+setDefaultBackendFactory(wrapped ? (name, options) => factory(name, options) : factory);
 
 function blockUntil(file) {
   process.send('blocks');

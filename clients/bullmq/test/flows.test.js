@@ -3,6 +3,7 @@
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { WaitingChildrenError } = require('bullmq');
+const { numberOf } = require('../src/cursors');
 const { eventually, next, scene } = require('./support');
 
 const times = (length, make) => Array.from({ length }, (_, index) => make(index));
@@ -107,3 +108,31 @@ test('data and results of several megabytes pass, also to a parent with another 
   const [job] = await next(worker(async (job) => Object.values(await job.getChildrenValues())[0].length, { lockDuration: 3_600_000 }), 'completed');
   assert.equal(job.returnvalue, 5 << 20);
 });
+
+test('a child that is removed and added again counts once, with its last value', async (t) => {
+  const { farQueue, far, flow, flows, worker } = twoTags(t);
+  const { job } = await flows().add(flow([{ opts: { delay: 1e8 } }]));
+  const manual = worker(null, { queue: far });
+  for (const [jobId, value] of [['again', 1], ['other', 10], ['again', 100]]) {
+    await farQueue.add('leaf', {}, { jobId, removeOnComplete: true, parent: { id: job.id, queue: job.queueQualifiedName } });
+    await (await manual.getNextJob('token')).moveToCompleted(value, 'token', false);
+  }
+  await eventually(async () => (await job.getDependenciesCount()).unprocessed === 1);
+  assert.deepEqual([(await job.getDependenciesCount()).processed, await sumUp(job)], [2, 110]);
+});
+
+for (const isKnown of [true, false]) {
+  test(`pages leave no child out while others come and go, with cursors that the process ${isKnown ? 'knows' : 'has forgotten'}`, async (t) => {
+    const { flow, flows, name, queue } = twoTags(t);
+    const { job } = await flows().add(flow([...'abcdefg'].map((jobId) => ({ queueName: name, opts: { jobId } }))));
+    const changes = [() => queue.add('leaf', {}, { jobId: 'h', parent: { id: job.id, queue: job.queueQualifiedName } }), () => queue.remove('a')];
+    let [seen, cursor] = ['', 0];
+    do {
+      const page = await job.getDependencies({ unprocessed: { cursor, count: 2 } });
+      [seen, cursor] = [seen + page.unprocessed.map((key) => key.at(-1)).join(''), page.nextUnprocessedCursor];
+      await changes.shift()?.();
+      if (!isKnown) times(1000, (index) => numberOf(name, index, seen));
+    } while (cursor !== 0);
+    assert.equal(seen, isKnown ? 'abcdefgh' : 'abcdbcdefgh');
+  });
+}

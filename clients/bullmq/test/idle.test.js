@@ -18,8 +18,8 @@ const STRICT = { maxStalledCount: 0, stalledInterval: 50 };
 
 const waits = (queue) => eventually(async () => (await queue.getBackend().call('clients')).waitingTakes > 0);
 
-function busyProcess(t, name, lockMs, concurrency = 1) {
-  const [child, heard, file] = [fork(join(__dirname, 'busy-process.js'), [url, name, lockMs, concurrency]), [], join(tmpdir(), randomUUID())];
+function busyProcess(t, name, lockMs, concurrency = 1, ...flags) {
+  const [child, heard, file] = [fork(join(__dirname, 'busy-process.js'), [url, name, lockMs, concurrency, ...flags]), [], join(tmpdir(), randomUUID())];
   child.on('message', (message) => heard.push(message));
   t.after(() => (child.kill('SIGKILL'), rmSync(file, { force: true })));
   const hears = (message) => eventually(() => heard.includes(message));
@@ -87,12 +87,12 @@ test('such a job begins there if its lock still holds', async (t) => {
   await assertRanOnce(queue, id);
 });
 
-for (const [how, before] of [['at its start', 0], ['with its reports', 3]]) {
+for (const [how, before, ...flags] of [['at its start', 0], ['with its reports', 3], ['through a wrapped factory', 0, 'wrapped']]) {
   /** The process gets three jobs, of which the first blocks it. */
   async function blockedSiblings(t, lockMs) {
     const { name, queue, worker } = scene(t);
     await queue.pause();
-    const busy = busyProcess(t, name, lockMs, 3);
+    const busy = busyProcess(t, name, lockMs, 3, ...flags);
     const names = [...Array(before).fill('gathers'), 'blocks', 'sibling', 'sibling'];
     const [blocker, ...siblings] = (await queue.addBulk(names.map((name) => ({ name, data: busy.file })))).slice(before);
     await queue.resume();
@@ -117,6 +117,15 @@ for (const [how, before] of [['at its start', 0], ['with its reports', 3]]) {
     for (const { id } of siblings) await assertRanOnce(queue, id);
   });
 }
+
+test('a worker that a wrapper hides from the package causes a warning', async (t) => {
+  const factory = steadfast({ url });
+  const bound = (backend, name) => (typeof backend[name] === 'function' ? backend[name].bind(backend) : backend[name]);
+  const { worker } = scene(t, (...args) => new Proxy(factory(...args), { get: bound }));
+  const warned = once(process, 'warning');
+  worker(async () => {}, { concurrency: 2 });
+  assert.match((await warned)[0].message, /hides the worker/);
+});
 
 test('a worker that is closed by force begins the job that it has announced, and gives the next one back', async (t) => {
   const { name, queue } = scene(t);

@@ -51,6 +51,14 @@ for (const flag of ['--import', '--require']) {
   });
 }
 
+test('the line warns of a queue that it does not reach, unless Redis is allowed', async () => {
+  const make = (copy) => `const queue = new (require('${copy}').Queue)('q', { connection: ${CONNECTION} }).on('error', () => {});`;
+  const use = `setImmediate(() => queue.add('job', {}).catch(() => setImmediate(process.exit)));`;
+  const [early, other] = [write('before.cjs', make('bullmq') + LINE + use), write('other.cjs', LINE + make('second') + use)];
+  const ends = await Promise.all([run([early]), run([other]), run([early], { STEADFAST_JOBS_ALLOW_REDIS: '1' })]);
+  assert.deepEqual(ends.map(({ stderr }) => stderr.includes('A queue uses Redis')), [true, true, false]);
+});
+
 const PROCESSOR = write(
   'processor.mjs',
   `import { Queue } from 'bullmq';
