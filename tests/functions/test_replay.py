@@ -107,6 +107,20 @@ def test_the_replay_of_a_parent_takes_the_result_of_an_invoked_run_that_was_repl
     runs(shop, "bank-charge", "COMPLETED", 1)
 
 
+def test_an_invocation_that_has_timed_out_in_a_pause_is_not_made_again(shop, fixed):
+    fixed.touch()
+    shop.api("functions/bank-charge/pause", {})
+    shop.send("bank-hasty", fixed=str(fixed))
+    runs(shop, "bank-hasty", "FAILED", 1)
+    start(shop, ALL)
+    assert ended(shop) == (0, 1, 0)
+    shop.api("functions/bank-charge/resume", {})
+    runs(shop, "bank-charge", "COMPLETED", 1)
+    assert replay(shop, ALL) == (1, 0)
+    runs(shop, "bank-hasty", "COMPLETED", 1)
+    runs(shop, "bank-charge", "COMPLETED", 1)
+
+
 def test_a_replay_is_refused_if_it_would_repeat_a_replayed_run_further_down(shop, fixed):
     shop.send("bank-basket", fixed=str(fixed))
     runs(shop, "", "FAILED", 3)

@@ -82,6 +82,7 @@ if (name === 'bank') {
   const charging = ({ event, step }) => step.invoke('charge', { function: charge, data: { fixed: event.data.fixed } });
   const checkout = define('checkout', { retries: 0 }, async (call) => [await call.step.run('pack', () => 'packed'), await charging(call)]);
   define('basket', { retries: 0 }, ({ event, step }) => step.invoke('checkout', { function: checkout, data: event.data }));
+  define('hasty', { retries: 0 }, ({ event, step }) => step.invoke('charge', { function: charge, data: event.data, timeout: '1s' }));
   define('lenient', { retries: 0 }, (call) => charging(call).catch(() => 'later'));
 }
 

@@ -6,6 +6,7 @@ use engine::Namespace;
 use engine::events::event_bus::{Request, Rerun, read};
 use node::peers::BULK_LEVEL;
 use proto::steadfast::api::v1 as own;
+use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
 use proto::steadfast::api::v1::{FunctionRun, FunctionRunStatus as Status, FunctionStep};
 use tonic::Code;
@@ -54,14 +55,16 @@ pub(crate) async fn handle(
     Ok(own::RerunFunctionResponse { function_run_id: id })
 }
 
+/// Those that have failed or timed out, and those that a cancel has left open.
 fn failed_invocations(run: &FunctionRun) -> impl Iterator<Item = FunctionStep> {
-    run.steps.iter().filter(|step| step.kind() == StepKind::Invoke && step.has_failed).cloned()
+    let invocations = run.steps.iter().filter(|step| step.kind() == StepKind::Invoke);
+    invocations.filter(|step| step.has_failed || step.end_time.is_none()).cloned()
 }
 
 /// Tells a replay what has become of the failed invocations of its run: it takes over the result of a rerun, or supersedes the failure.
 ///
 /// # Errors
-/// FAILED_PRECONDITION if the replay would repeat a rerun whose result it cannot take over.
+/// FAILED_PRECONDITION if the replay would repeat work whose result it cannot take over.
 async fn follow_invocations(
     frontend: &Arc<Frontend>,
     namespace: &Arc<Namespace>,
@@ -70,8 +73,21 @@ async fn follow_invocations(
 ) -> Result<(), WireError> {
     steps.retain(|step| !rerun.keeps(step));
     for depth in 0..DEPTH_MAX {
-        for step in std::mem::take(&mut steps) {
-            let Some(latest) = latest_run(frontend, namespace, &step).await? else { continue };
+        for mut step in std::mem::take(&mut steps) {
+            let outcome = outcome_of_unanswered(frontend, namespace, &step).await?;
+            let has_started = outcome.kind() == OutcomeKind::Started;
+            if has_started {
+                step.source_id = outcome.run_id;
+            } else if outcome.kind() == OutcomeKind::Held && rerun.only_if_latest {
+                return Err(WireError::failed_precondition(format!(
+                    "Its earlier invocation of {} is still to run: {}. {WAIT}, or force the replay.",
+                    step.target, outcome.detail
+                )));
+            }
+            let latest = latest_run(frontend, namespace, &step).await?;
+            // A run outlasts its event, so the start of a missing one is on its way.
+            let starting = || FunctionRun { id: step.source_id.clone(), ..FunctionRun::default() };
+            let Some(latest) = latest.or_else(|| has_started.then(starting)) else { continue };
             match latest.status() {
                 Status::Failed | Status::Canceled => {
                     rerun.supersede(&step, &latest);
@@ -93,6 +109,31 @@ fn refusal(rerun: &str, remedy: &str) -> WireError {
     WireError::failed_precondition(format!(
         "It would invoke the work of the run {rerun} again. {remedy}, or force the replay."
     ))
+}
+
+/// An invocation goes on after its step has timed out or was canceled. Only its event knows how far it has got. Empty for other steps.
+async fn outcome_of_unanswered(
+    frontend: &Arc<Frontend>,
+    namespace: &Arc<Namespace>,
+    step: &FunctionStep,
+) -> Result<own::EventOutcome, WireError> {
+    if !step.source_id.is_empty() {
+        return Ok(own::EventOutcome::default());
+    }
+    let pending = || own::EventOutcome {
+        kind: OutcomeKind::Held.into(),
+        detail: "the server has not passed its event on yet".to_owned(),
+        ..own::EventOutcome::default()
+    };
+    let found = frontend.node.shards.read_bus(namespace, |found| {
+        Ok(match read::event(&step.event_id, found)? {
+            Some(event) => {
+                Some(read::outcome(&event, &step.target, found)?.unwrap_or_else(pending))
+            }
+            None => None,
+        })
+    });
+    Ok(found.await?.unwrap_or_default())
 }
 
 /// The run that a step has invoked, or its latest rerun.

@@ -1,12 +1,15 @@
 //! Cancels many runs of a function. Run ids sort by time, so this goes through a range of rows, a page at a time.
+//!
+//! The runs of a backlog do not exist yet. Each of them looks at the cancellations when it starts.
 
 use bytes::Bytes;
 use proto::steadfast::api::v1 as api;
+use serde_json::Value;
 use ulid::Ulid;
 
 use super::keys::Table;
 use super::transaction::{Decided, PAGE, Transaction, decode, later};
-use crate::events::functions::new_id;
+use crate::events::functions::{Expression, Variables, new_id};
 use crate::owned_rows::key::after;
 use crate::values::formats::event_bus::{Cancellation, Run};
 use crate::values::formats::functions::{Cancel, news};
@@ -19,6 +22,10 @@ fn runs_from(millis: i64) -> Bytes {
 
 fn millis(time: Option<&proto::Timestamp>) -> i64 {
     time.map_or(0, |time| Timestamp::from_proto(time).millis())
+}
+
+fn cancel_by(cancellation: &api::Cancellation) -> Cancel {
+    Cancel { reason: format!("by the cancellation {}", cancellation.id), ..Cancel::default() }
 }
 
 impl Transaction<'_> {
@@ -40,23 +47,53 @@ impl Transaction<'_> {
         cancellation
     }
 
+    /// What cancels a late run, if a cancellation covers its nominal start and its first event.
+    pub(super) fn missed_cancellation(
+        &mut self,
+        function_id: &str,
+        nominal_start: i64,
+        parsed: &Value,
+    ) -> Decided<Option<Cancel>> {
+        if nominal_start == 0 {
+            return Ok(None);
+        }
+        let mut range = Table::Cancellations.key().range();
+        loop {
+            let rows = self.rows.scan(range.clone(), 16 * PAGE)?;
+            let Some((last, _)) = rows.last() else { return Ok(None) };
+            range.start = after(last);
+            for (key, row) in rows {
+                let it = decode::<Cancellation>(&key, row)?.cancellation;
+                let times = millis(it.created_after.as_ref())..=millis(it.created_before.as_ref());
+                if it.function_id == function_id
+                    && times.contains(&Timestamp(nominal_start).millis())
+                    && self.meets_condition(&it.condition, parsed)
+                {
+                    return Ok(Some(cancel_by(&it)));
+                }
+            }
+        }
+    }
+
+    fn meets_condition(&mut self, condition: &str, parsed: &Value) -> bool {
+        Expression::optional(condition, Variables::Event).is_ok_and(|test| {
+            test.is_none_or(|test| self.evaluate(|work| test.matches(parsed, work)) == Ok(true))
+        })
+    }
+
     pub(super) fn go_on_cancelling(&mut self, key: &Bytes) -> Decided {
-        let Some(Cancellation { cancellation, next }) =
-            self.get(key)?.filter(|it: &Cancellation| !it.next.is_empty())
-        else {
-            self.remove(key.clone());
-            return Ok(());
-        };
+        let Some(Cancellation { cancellation, next }) = self.get(key)? else { return Ok(()) };
+        if next.is_empty() {
+            return self.remove_unless_behind(key.clone(), &cancellation.function_id);
+        }
         let runs = self
             .rows
             .scan(next..runs_from(millis(cancellation.created_before.as_ref()) + 1), 4 * PAGE)?;
         for (key, row) in &runs {
             let run: Run = decode(key, row.clone())?;
             if run.function_id == cancellation.function_id && !run.is_closed {
-                let cancel = Cancel {
-                    reason: format!("by the cancellation {}", cancellation.id),
-                    condition: cancellation.condition.clone(),
-                };
+                let condition = cancellation.condition.clone();
+                let cancel = Cancel { condition, ..cancel_by(&cancellation) };
                 self.tell(&String::from_utf8_lossy(&key[1..]), news::Kind::Cancel(cancel));
             }
         }

@@ -17,6 +17,9 @@ use crate::events::functions::event::SIZE_MAX;
 use crate::events::functions::{Event, Expression, Function};
 use crate::values::formats::event_bus::{Held, PendingRun, Window};
 
+/// How the names of windows begin. They are part of stored keys.
+const IDEMPOTENCY: &str = "idempotency";
+const RATE_LIMIT: &str = "rate limit";
 const IDEMPOTENCY_TIME: Duration = Duration::from_secs(24 * 3600);
 pub(super) const SAME_ID: &str = "an event with the same id has started it within 24 hours";
 pub(super) const REPEAT: &str = "it repeats an event with the same id and data";
@@ -64,18 +67,38 @@ impl Transaction<'_> {
         }
         if function.idempotency.is_some()
             && let Some(key) = self.key_if_any(&function.idempotency, parsed)
-            && !self.fits_window(["idempotency", &function.id, &key], 1, IDEMPOTENCY_TIME, event)?
+            && !self.fits_window([IDEMPOTENCY, &function.id, &key], 1, IDEMPOTENCY_TIME, event)?
         {
             let key = for_key(&key);
             return Ok(Some(format!("idempotency: it has had an event{key} within 24 hours")));
         }
         if let Some(Rate { key, limit, period, .. }) = &function.rate_limit
             && let Some(key) = self.key_if_any(key, parsed)
-            && !self.fits_window(["rate limit", &function.id, &key], *limit, *period, event)?
+            && !self.fits_window([RATE_LIMIT, &function.id, &key], *limit, *period, event)?
         {
             return Ok(Some(format!("the rate limit is reached{}", for_key(&key))));
         }
         Ok(None)
+    }
+
+    /// Takes the event of this time out of the count of idempotency or of the rate limit. A function has only one of the two.
+    pub(super) fn refund(&mut self, function: &Function, time: i64, parsed: &Value) -> Decided {
+        let (option, key) = match &function.rate_limit {
+            // An event in a batch was not counted.
+            _ if function.batch.is_some() => return Ok(()),
+            Some(rate) => (RATE_LIMIT, &rate.key),
+            None if function.idempotency.is_some() => (IDEMPOTENCY, &function.idempotency),
+            None => return Ok(()),
+        };
+        self.moment = time;
+        let Some(key) = self.key_if_any(key, parsed) else { return Ok(()) };
+        let row = Table::Windows.row(keys::digest(&[option, &function.id, &key]));
+        match self.window_at(&row, time)? {
+            Some(Window { count: 0 | 1, .. }) => self.remove(row),
+            Some(window) => self.put(row, &Window { count: window.count - 1, ..window }),
+            None => {}
+        }
+        Ok(())
     }
 
     /// Counts an event in the window with this name, unless that has `limit` events already.

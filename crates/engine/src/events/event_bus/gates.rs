@@ -96,7 +96,8 @@ impl Transaction<'_> {
     /// Makes the claim for the first call of a run that has no journal yet. So runs pass their gates in the order of their events, whichever
     /// asks first.
     pub(super) fn reserve(&mut self, run_id: &str, run: &Run) -> Decided {
-        self.claim(run_id, run, Acquire { claim: FIRST_CLAIM, is_first: true, replaces: 0 }, true)
+        self.claim(run_id, run, Acquire { claim: FIRST_CLAIM, is_first: true, replaces: 0 }, true)?;
+        self.update_grace(run)
     }
 
     pub(super) fn acquire(&mut self, run_id: &str, run: &Run, asked: Acquire) -> Decided {

@@ -4,7 +4,7 @@
 //! - [`state`]: takes requests, and says what to read, to write and to answer. [`transaction`]: one piece of work. [`keys`]: the rows.
 //! - [`request`]: what callers and runs ask for. [`agenda`]: what is due, in the order of time.
 //! - [`events`]: accepts events, and removes old ones. [`dispatch`]: passes one on.
-//! - [`flow`]: whether an event starts a run. [`runs`]: starts and ends. [`gates`]: permits for calls. [`waits`]: runs that wait.
+//! - [`flow`]: whether an event starts a run. [`runs`]: starts and ends. [`gates`], [`grace`]: permits for calls. [`waits`]: runs that wait.
 //! - [`windows`]: what counts for a time. [`singletons`]: one run at a time.
 //! - [`pause`]: functions whose events wait. [`pins`]: the events that their runs will need. [`rerun`]: a run that repeats another one.
 //! - [`permits`]: the same gates for workflows and activities.
@@ -19,6 +19,7 @@ mod dispatch;
 mod events;
 mod flow;
 mod gates;
+mod grace;
 mod keys;
 pub mod lookup;
 mod pause;

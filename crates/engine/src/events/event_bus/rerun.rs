@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
-use proto::steadfast::api::v1::{FunctionRun, FunctionStep};
+use proto::steadfast::api::v1::{FunctionRun, FunctionRunStatus as Status, FunctionStep};
 use serde_json::value::RawValue;
 
 use super::keys;
@@ -33,10 +33,27 @@ pub struct Rerun {
     events: Vec<Event>,
     kept: Vec<KeptStep>,
     request_id: String,
-    /// With it, nothing starts if a later run has got the same events.
+    /// From this time on, an event of `cancelOn` has had no effect on the old run. 0 if that run has left no work undone.
+    unwatched_since: i64,
+    /// It is a replay: nothing starts if a later run has got the same events, or has its singleton.
     pub only_if_latest: bool,
-    /// The lineages of the failed runs that it invokes again, as the caller has seen them, each with its key.
-    superseded: Vec<(Bytes, Lineage)>,
+    superseded: Vec<Superseded>,
+}
+
+/// A failed run that a rerun invokes again.
+#[derive(Clone, Debug)]
+struct Superseded {
+    function_id: String,
+    /// Its first one.
+    event: Event,
+    /// As the caller has seen it.
+    seen: Lineage,
+}
+
+impl Superseded {
+    fn row(&self) -> Bytes {
+        keys::lineage(&self.function_id, &self.event.id)
+    }
 }
 
 impl Lineage {
@@ -65,15 +82,15 @@ impl Rerun {
     pub fn new(run: FunctionRun, from_step: &str, request_id: String) -> Result<Self, Rejection> {
         let kept = if from_step.is_empty() { Vec::new() } else { kept_before(&run, from_step)? };
         check_size(&kept)?;
-        let events: Vec<&RawValue> = serde_json::from_str(&run.events_json).unwrap_or_default();
-        let events = run.event_ids.into_iter().zip(events).map(|(id, json)| {
-            let Written { name, id: shown_id, .. } =
-                serde_json::from_str(json.get()).unwrap_or_default();
-            let own_id = shown_id.filter(|shown| *shown != id).unwrap_or_default();
-            Event { id, name, own_id, json: json.get().to_owned().into(), ..Event::default() }
-        });
+        let unwatched_since = match run.status() {
+            // An event may have been on its way when the run failed.
+            Status::Failed => run.create_time.as_ref(),
+            Status::Canceled => run.close_time.as_ref(),
+            _ => None,
+        };
         Ok(Self {
-            events: events.collect(),
+            unwatched_since: unwatched_since.map_or(0, |time| Timestamp::from_proto(time).0),
+            events: events_of(&run),
             of: run.id,
             function_id: run.function_id,
             kept,
@@ -94,7 +111,8 @@ impl Rerun {
             latest: latest.id.clone(),
             ..Lineage::default()
         };
-        self.superseded.push((keys::lineage(&latest.function_id, &latest.event_id), seen));
+        let event = events_of(latest).into_iter().next().unwrap_or_default();
+        self.superseded.push(Superseded { function_id: latest.function_id.clone(), event, seen });
     }
 
     /// Gives a step that has invoked a function the result of this run.
@@ -110,6 +128,17 @@ impl Rerun {
         self.kept.push(KeptStep { result, has_failed: false, source_id: run.id, ..keep(step) });
         check_size(&self.kept)
     }
+}
+
+fn events_of(run: &FunctionRun) -> Vec<Event> {
+    let events: Vec<&RawValue> = serde_json::from_str(&run.events_json).unwrap_or_default();
+    let events = run.event_ids.iter().cloned().zip(events).map(|(id, json)| {
+        let Written { name, id: shown_id, .. } =
+            serde_json::from_str(json.get()).unwrap_or_default();
+        let own_id = shown_id.filter(|shown| *shown != id).unwrap_or_default();
+        Event { id, name, own_id, json: json.get().to_owned().into(), ..Event::default() }
+    });
+    events.collect()
 }
 
 /// The steps that had ended when the first one with this id or name began, in the order of their ends.
@@ -197,9 +226,9 @@ impl Transaction<'_> {
             row,
             &Lineage { first, latest: run_id.clone(), previous, time, ..Lineage::default() },
         );
-        for (row, seen) in &asked.superseded {
-            let lineage = self.get(row)?.unwrap_or_else(|| Lineage { time, ..seen.clone() });
-            self.save_lineage(row.clone(), &Lineage { superseded_by: run_id.clone(), ..lineage });
+        // One read gets all rows that are missing.
+        for done in Vec::from_iter(asked.superseded.iter().map(|it| self.supersede(it, &run_id))) {
+            done?;
         }
         if let Some(row) = request {
             self.set_timer(later(time, REQUEST_ID_TIME), &row);
@@ -208,10 +237,25 @@ impl Transaction<'_> {
         Ok(Outcome::Started(run_id))
     }
 
+    /// The failed invocation no longer counts for idempotency or a rate limit, which would drop the new one.
+    fn supersede(&mut self, failed: &Superseded, run_id: &str) -> Decided {
+        let (around, time) = (self.around, self.time());
+        let stored = self.get::<Lineage>(&failed.row())?;
+        let lineage = stored.unwrap_or_else(|| Lineage { time, ..failed.seen.clone() });
+        if lineage.superseded_by.is_empty()
+            && let Some(function) = around.catalog.function(&failed.function_id)
+            && let Some(accepted) = self.get::<EventId>(&Table::EventIds.row(&failed.event.id))?
+        {
+            self.refund(function, accepted.time, &failed.event.parsed())?;
+        }
+        self.save_lineage(failed.row(), &Lineage { superseded_by: run_id.to_owned(), ..lineage });
+        Ok(())
+    }
+
     fn overtaken_by(&mut self, asked: &Rerun) -> Decided<Option<String>> {
         let stored =
-            Vec::from_iter(asked.superseded.iter().map(|(row, _)| self.get::<Lineage>(row)));
-        for (stored, (_, seen)) in stored.into_iter().zip(&asked.superseded) {
+            Vec::from_iter(asked.superseded.iter().map(|it| self.get::<Lineage>(&it.row())));
+        for (stored, Superseded { seen, .. }) in stored.into_iter().zip(&asked.superseded) {
             if let Some(changed) = stored?.filter(|stored| stored.latest != seen.latest) {
                 return Ok(Some(changed.latest));
             }
@@ -242,17 +286,37 @@ impl Transaction<'_> {
         else {
             return Ok(None);
         };
-        // The run is new: the events between the first run and this one neither resume nor cancel it.
+        let parsed = first.parsed();
+        // Old work must not cancel newer work.
+        if asked.only_if_latest
+            && let Some(row) = self.singleton_row(function, &parsed)
+            && self.rows.get(&row)?.is_some()
+        {
+            return Ok(None);
+        }
+        let accepted = self.get::<EventId>(&Table::EventIds.row(&first.id))?.map(|it| it.time);
+        // Its own event must not cancel it, even if the clock of the old run was behind.
+        let cancels_since = match asked.unwatched_since {
+            since @ 1.. if asked.only_if_latest => since.max(accepted.unwrap_or_default()),
+            _ => 0,
+        };
+        // The run is new: its waits do not get the events between the first run and this one.
         self.head.last_time = self.time() + 1;
         let events = events
             .iter()
             .map(|event| Event { time: self.head.last_time, ..event.clone() })
             .collect();
-        let start = Start { events, rerun_of: of.clone(), kept: kept.clone(), ..Start::default() };
-        let Some(run_id) = self.start_run(function, start, &first.parsed())? else {
+        let start = Start {
+            events,
+            rerun_of: of.clone(),
+            kept: kept.clone(),
+            cancels_since,
+            ..Start::default()
+        };
+        let Some(run_id) = self.start_run(function, start, &parsed)? else {
             return Ok(None);
         };
-        if let Some(EventId { time, .. }) = self.get(&Table::EventIds.row(&first.id))? {
+        if let Some(time) = accepted {
             self.note_run(
                 &Event { time, ..Event::default() },
                 function_id,

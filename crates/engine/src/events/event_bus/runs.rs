@@ -58,6 +58,20 @@ fn gates(function: &Function, event: &Value, work: &mut Work) -> Vec<GateUse> {
     throttle("\0throttle", Limit::Throttle(true)).into_iter().chain(permits).chain(check).collect()
 }
 
+/// `time` is that of the run's event, and `since` its `cancels_since`.
+fn cancel_on(function: &Function, time: i64, since: i64) -> Vec<CancelOn> {
+    let all = function.cancel_on.iter().map(|on| {
+        let until = |from| on.timeout.map_or(0, |timeout| timeout.from(Timestamp(from)).0);
+        CancelOn {
+            event: on.event.clone(),
+            condition: on.condition.clone(),
+            until: until(time),
+            earlier_until: if since > 0 { until(since) } else { 0 },
+        }
+    });
+    all.collect()
+}
+
 impl Transaction<'_> {
     /// Starts a run, unless a singleton prevents that. Returns its id. `given` has the events, and what a pause or a rerun adds. `parsed`
     /// is the first event.
@@ -74,7 +88,9 @@ impl Transaction<'_> {
         {
             return Ok(None);
         }
-        let Start { mut events, rerun_of, kept, nominal_start, nominal_cancel, .. } = given;
+        let Start {
+            mut events, rerun_of, kept, nominal_start, nominal_cancel, cancels_since, ..
+        } = given;
         let detail = if events.len() > 1 {
             format!("in a batch of {} events", events.len())
         } else if nominal_start > 0 {
@@ -92,11 +108,9 @@ impl Transaction<'_> {
         if lateness > 0 {
             self.pin_for_run(&run_id, time);
         }
-        let cancel_on = function.cancel_on.iter().map(|on| CancelOn {
-            event: on.event.clone(),
-            condition: on.condition.clone(),
-            until: on.timeout.map_or(0, |timeout| timeout.from(Timestamp(time)).0),
-        });
+        let canceled = self.missed_cancellation(&function.id, nominal_start, parsed)?;
+        let gates = self.evaluate(|work| gates(function, parsed, work));
+        let start_timeout = self.start_timeout(function, &gates, lateness)?;
         let nanos = |span: Duration| Timestamp(0).after(span).0;
         let priority = function
             .priority
@@ -110,12 +124,14 @@ impl Transaction<'_> {
             app: function.app.clone(),
             events,
             attempts_max: function.attempts_max,
-            has_throttle: function.throttle.is_some(),
+            // A canceled run gets no permit, so it makes no call before it hears of that.
+            has_throttle: function.throttle.is_some() || canceled.is_some(),
             throttle_turn: function.throttle.as_ref().map_or(0, |rate| nanos(rate.period)),
             has_concurrency_limit: !function.concurrency.is_empty(),
-            start_timeout: nanos(function.start_timeout),
+            start_timeout: if rerun_of.is_empty() { start_timeout } else { 0 },
             finish_timeout: nanos(function.finish_timeout),
-            cancel_on: cancel_on.collect(),
+            cancel_on: cancel_on(function, time, cancels_since),
+            cancels_since,
             rerun_of,
             kept,
             nominal_start,
@@ -124,7 +140,8 @@ impl Transaction<'_> {
         let run = Run {
             function_id: function.id.clone(),
             start_message: self.post(entry(&run_id, Message::StartFunctionRun(Box::new(start)))),
-            gates: self.evaluate(|work| gates(function, parsed, work)),
+            gates,
+            is_canceled: canceled.is_some(),
             rank: due.saturating_sub((priority.clamp(-PRIORITY_MAX, PRIORITY_MAX) * 1e9) as i64),
             nominal_start: singleton.as_ref().map_or(0, |_| self.time() - lateness),
             lateness,
@@ -132,7 +149,9 @@ impl Transaction<'_> {
             singleton: singleton.unwrap_or_default(),
             ..Run::default()
         };
-        if !run.gates.is_empty() && due <= self.time() {
+        if let Some(cancel) = canceled {
+            self.tell(&run_id, news::Kind::Cancel(cancel));
+        } else if !run.gates.is_empty() && due <= self.time() {
             self.reserve(&run_id, &run)?;
         }
         self.put(Table::Runs.row(&run_id), &run);

@@ -30,7 +30,12 @@ impl Transaction<'_> {
         let Some(window) = self.get::<Window>(&row)?.filter(|it| it.ends <= self.moment) else {
             return Ok(());
         };
-        if self.is_behind(&window.function_id)? {
+        self.remove_unless_behind(row, &window.function_id)
+    }
+
+    /// Removes a row that is due, or keeps it for the events that still wait for a function.
+    pub(super) fn remove_unless_behind(&mut self, row: Bytes, function_id: &str) -> Decided {
+        if self.is_behind(function_id)? {
             self.set_timer(later(self.time(), REMOVAL_DELAY), &row);
         } else {
             self.remove(row);

@@ -138,13 +138,16 @@ fn wait_for_cancellations(step: &mut Step<'_>, cancel_on: Vec<CancelOn>) -> Resu
         known.map_err(|why| format!("cancelOn cannot wait for {}: {why}", on.event))
     });
     let known = known.collect::<Result<Vec<_>, _>>()?;
+    let (triggered, earlier) = (step.state.stored.last_end, step.state.start().cancels_since);
     for (index, (on, known)) in cancel_on.into_iter().zip(known).enumerate() {
         step.change(request::Kind::Wait(Wait {
             step_id: cancel_id(index),
             name: on.event,
             condition: on.condition,
             known,
-            since: step.state.stored.last_end,
+            since: if earlier > 0 { earlier.min(triggered) } else { triggered },
+            gap_from: on.earlier_until,
+            gap_to: if on.earlier_until > 0 { triggered } else { 0 },
             until: on.until,
             cancels: true,
             ..Wait::default()

@@ -2,6 +2,7 @@
 
 mod app;
 mod attached;
+mod backlog;
 mod damage;
 mod endpoints;
 mod events;

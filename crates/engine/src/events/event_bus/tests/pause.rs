@@ -7,7 +7,7 @@ use super::world::{DAY, World, story};
 use crate::events::event_bus::{Request, Rerun};
 use crate::tests::random::Random;
 
-fn pause(world: &mut World) {
+pub(super) fn pause(world: &mut World) {
     world.ask(Request::Pause {
         function_id: "f".to_owned(),
         reason: String::new(),
@@ -15,12 +15,12 @@ fn pause(world: &mut World) {
     });
 }
 
-fn resume(world: &mut World) {
+pub(super) fn resume(world: &mut World) {
     world.ask(Request::Resume { function_id: "f".to_owned() });
 }
 
 /// Sends an event at each of these seconds. Its `n` is that second.
-fn send_at(world: &mut World, seconds: &[u32]) {
+pub(super) fn send_at(world: &mut World, seconds: &[u32]) {
     for second in seconds {
         world.until((*second).into());
         world.send("f", *second, "");

@@ -1,6 +1,6 @@
 //! docs/guides/functions.md#run-again and docs/guides/functions.md#stuck-runs
 
-use proto::steadfast::api::v1::FunctionRun;
+use proto::steadfast::api::v1::{FunctionRun, FunctionRunStatus as Status};
 use serde_json::json;
 
 use super::world::{DAY, World, story};
@@ -85,6 +85,93 @@ fn of_two_replays_that_race_for_a_parent_and_its_child_only_the_first_starts() {
             assert_eq!((started, world.runs("f").len()), ([1, 0], 2));
             world.is_clean();
         });
+    }
+}
+
+/// Whether it has started a run.
+fn is_replayed(world: &mut World, run: &FunctionRun) -> bool {
+    let mut rerun = Rerun::new(run.clone(), "", String::new()).unwrap();
+    rerun.only_if_latest = true;
+    !world.ask(Request::Rerun(Box::new(rerun))).ids.is_empty()
+}
+
+/// Lets the events 1 to 3 fail, and then registers the function as it is given.
+fn failed_runs(world: &mut World, function: &serde_json::Value) -> Vec<FunctionRun> {
+    world.register(&json!({"id": "f", "program": [{"id": "x", "op": "NoSuchOperation"}]}));
+    (1..=3).for_each(|n| world.send("f", n, ""));
+    world.until(1);
+    assert_eq!(world.statuses("f"), [Status::Failed; 3]);
+    world.register(function);
+    world.runs("f")
+}
+
+#[test]
+fn a_replay_does_not_do_what_was_withdrawn_in_time_after_the_failure() {
+    let cancel = json!([{"event": "stop", "if": "async.data.n == event.data.n", "timeout": "60s"}]);
+    let function = json!({"id": "f", "cancel": cancel});
+    story(&function, |world| {
+        let failed = failed_runs(world, &function);
+        world.send("stop", 1, "");
+        world.until(100);
+        world.send("stop", 2, "");
+        assert!(failed.iter().all(|run| is_replayed(world, run)));
+        world.until(200);
+        rerun(world, &failed[0], "", "");
+        world.until(300);
+        world.has_run(&["a(2) at 100", "a(3) at 100", "a(1) at 200"]);
+    });
+}
+
+#[test]
+fn a_replay_does_not_cancel_the_open_run_of_a_singleton() {
+    let singleton = json!({"key": "event.name", "mode": "cancel"});
+    let program = json!([{"id": "nap", "op": "Sleep", "name": "5s"}, {"id": "a"}]);
+    let function = json!({"id": "f", "singleton": singleton, "program": program});
+    story(&function, |world| {
+        let failed = failed_runs(world, &function);
+        world.send("f", 4, "");
+        assert!(!is_replayed(world, &failed[0]));
+        world.until(10);
+        assert!(is_replayed(world, &failed[0]));
+        world.until(20);
+        world.has_run(&["a(4) at 6", "a(1) at 15"]);
+    });
+}
+
+#[test]
+fn replays_that_stand_in_line_do_not_time_out() {
+    let (timeouts, program) = (json!({"start": "5s"}), json!([{"id": "a", "takes": 10}]));
+    let function = json!({"id": "f", "concurrency": 1, "timeouts": timeouts, "program": program});
+    story(&function, |world| {
+        assert!(failed_runs(world, &function).iter().all(|run| is_replayed(world, run)));
+        world.until(100);
+        world.has_run(&["a(1) at 1", "a(2) at 11", "a(3) at 21"]);
+    });
+}
+
+#[test]
+fn a_failed_invocation_does_not_use_up_the_limit_of_the_one_that_repeats_it() {
+    let invoke =
+        json!({"id": "i", "op": "InvokeFunction", "opts": {"function_id": "f", "payload": {}}});
+    for (option, value) in
+        [("idempotency", json!("event.name")), ("rateLimit", json!({"limit": 1, "period": "1h"}))]
+    {
+        story(
+            &json!([{"id": "f", option: value}, {"id": "parent", "program": [invoke]}]),
+            |world| {
+                world.send("parent", 0, "");
+                world.until(10);
+                let [parent, child] = ["parent", "f"].map(|id| world.runs(id).remove(0));
+                let mut again = Rerun::new(parent.clone(), "", String::new()).unwrap();
+                again.supersede(&parent.steps[0], &child);
+                for end in [20, 40 * DAY] {
+                    world.ask(Request::Rerun(Box::new(again.clone())));
+                    world.until(end);
+                }
+                world.has_run(&["a() at 0", "a() at 10"]);
+                world.is_clean();
+            },
+        );
     }
 }
 
