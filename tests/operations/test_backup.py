@@ -10,9 +10,11 @@ from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
 from client import Client, eventually
+from cold import ColdServer
 from moved import Deployment, serving, steadfast
 from own_server import free_port
 from postgres import Postgres, program
+from receivers import Webhook
 from runbook import ROOT, block_of, shell
 from scene import Scene
 
@@ -75,6 +77,23 @@ def test_the_drill_for_sqlite(tmp_path):
         assert deployment.shown(server) == before
         check_load(*loaded, server)
         deployment.finish(server)
+
+
+def test_a_copy_without_its_redo_log_is_an_alert_until_the_original_is_restored(tmp_path):
+    database, copy = tmp_path / "app.db", tmp_path / "copy.db"
+    with serving("-f", database, killed=True) as server:
+        (scene := Scene(server.client)).start()
+        while not Path(f"{database}-redo").exists():
+            scene.signal()
+    with closing(sqlite3.connect(database)) as source, closing(sqlite3.connect(copy)) as target:
+        source.backup(target)
+    with ColdServer(tmp_path, store=copy, cold=False) as server:
+        assert "runbook slow-or-failing-server" in server.run("status", "--check", code=2)
+    with closing(Webhook()) as hook, serving("-f", copy, "--alert-webhook", hook.url, "--alert-after", "1s"):
+        assert "may lack acknowledged work" in hook.wait_for("RedoLogLost")["summary"]
+    steadfast("restore", database, "-f", copy, "--replace")
+    with ColdServer(tmp_path, store=copy, cold=False) as server:
+        assert "-redo" not in server.run("status")
 
 
 def test_a_damaged_backup_replaces_nothing(tmp_path):

@@ -9,7 +9,7 @@ use engine::execution::COLD_KINDS;
 use engine::values::time::Timestamp;
 use prost::Message;
 use store::packs::{
-    ClosedCursor, ClosedQuery, ClosedRun, Pack, PackQuery, PackState, Packs, Pointer,
+    COPY_NOTE, ClosedCursor, ClosedQuery, ClosedRun, Pack, PackQuery, PackState, Packs, Pointer,
 };
 use store::{ExecutionKey, Store, StoreError};
 use uuid::Uuid;
@@ -78,6 +78,14 @@ pub async fn packs_in_use(store: &dyn Store) -> Result<u64, StoreError> {
         }
     }
     Ok(count)
+}
+
+/// Whether a mover or a keeper has left a note in this store. That needs no catalogue.
+///
+/// # Errors
+/// The store cannot be read.
+pub async fn has_had_buckets(store: &dyn Store) -> Result<bool, StoreError> {
+    Ok(store.meta_scan("cold/").await?.iter().any(|(key, _)| key != COPY_NOTE))
 }
 
 /// The next revision of a row, in another state.

@@ -45,7 +45,7 @@ pub use object_store;
 
 pub use self::archive::{Archive, Listing};
 pub use self::bucket::{Bucket, BucketUrl, Buckets, Credentials};
-pub use self::catalogue::{may_be_named, packs_in_use};
+pub use self::catalogue::{has_had_buckets, may_be_named, packs_in_use};
 pub use self::cold::Cold;
 pub use self::error::{ColdError, Fault};
 pub use self::find::{Findings, Found, Search};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use engine::values::time::Timestamp;
 use peers::Peers;
-use store::lineage::RESTORED;
+use store::continuity::{REDO_LOG_LOST, RESTORED};
 use store::{Membership, Store, StoreError};
 
 /// Cheap to clone.
@@ -12,6 +12,7 @@ use store::{Membership, Store, StoreError};
 pub struct LostCommits {
     /// The last restore, import or take-over. No node runs during these.
     before_start: Option<i64>,
+    redo_log: Option<i64>,
     membership: Option<Arc<dyn Membership>>,
 }
 
@@ -23,22 +24,38 @@ impl LostCommits {
     ) -> Result<Self, StoreError> {
         let membership = peers.map(|peers| Arc::clone(&peers.membership));
         let taken_over = membership.as_ref().and_then(|it| it.sites()?.site.taken_over_at);
-        Ok(Self { before_start: restored_at(store, now).await?.max(taken_over), membership })
+        let before_start = first_seen(store, RESTORED, now).await?.max(taken_over);
+        let redo_log = first_seen(store, REDO_LOG_LOST, now).await?;
+        Ok(Self { before_start, redo_log, membership })
     }
 
     pub fn at(&self) -> Option<Timestamp> {
         let of_database = self.membership.as_ref().and_then(|it| it.commits_lost_at());
-        self.before_start.max(of_database).map(Timestamp)
+        self.before_start.max(self.redo_log).max(of_database).map(Timestamp)
+    }
+
+    /// When a server has last started on data that lacks all or a part of its redo log.
+    pub fn redo_log_lost_at(&self) -> Option<Timestamp> {
+        self.redo_log.map(Timestamp)
     }
 }
 
-/// When a server has first started on this store, if it is a copy.
-async fn restored_at(store: &dyn Store, now: Timestamp) -> Result<Option<i64>, StoreError> {
-    let Some(note) = store.meta_get(RESTORED).await? else { return Ok(None) };
+/// When a server has first started with this note, if the store has it.
+async fn first_seen(
+    store: &dyn Store,
+    key: &'static str,
+    now: Timestamp,
+) -> Result<Option<i64>, StoreError> {
+    let Some(note) = store.meta_get(key).await? else { return Ok(None) };
     if let Some(time) = note.first_chunk() {
         return Ok(Some(i64::from_be_bytes(*time)));
     }
-    // If this fails, the next start counts as the first.
-    drop(store.meta_put(vec![(RESTORED.to_owned(), Some(now.0.to_be_bytes().to_vec().into()))]));
+    let written = store.meta_put(vec![(key.to_owned(), Some(now.0.to_be_bytes().to_vec().into()))]);
+    // A node also starts while its store cannot write.
+    tokio::spawn(async move {
+        if let Err(error) = written.await {
+            tracing::warn!(key, %error, "the time of a possible loss of commits is not stored, so the next start takes that loss for a new one");
+        }
+    });
     Ok(Some(now.0))
 }

@@ -136,6 +136,7 @@ impl Runbook {
         match &problem.reason {
             reason if reason.starts_with("Disk") => Self::FullDisk,
             reason if reason.starts_with("Retention") => Self::ShorterRetention,
+            reason if reason.starts_with("RedoLog") => Self::SlowOrFailingServer,
             _ => Self::ColdStore,
         }
     }

@@ -14,6 +14,7 @@
 #![expect(clippy::disallowed_types, reason = "the order of no table reaches the simulation")]
 
 mod audit;
+pub mod continuity;
 mod cursor;
 mod dump;
 mod error;
@@ -23,7 +24,6 @@ mod id_search;
 mod inline_commits;
 mod item;
 mod lease;
-pub mod lineage;
 mod membership;
 mod memory;
 mod model;
@@ -79,6 +79,13 @@ pub type StoreFuture<T> = BoxFuture<Result<T, StoreError>>;
 
 fn ready<T: Send + 'static>(answer: Result<T, StoreError>) -> StoreFuture<T> {
     Box::pin(std::future::ready(answer))
+}
+
+/// To remove this note, which never exists, asks a SQL store to [raise its format](Store::raise_format).
+const OLD_FORMAT: &str = "format/old";
+
+fn asks_to_raise_format(writes: &[(String, Option<Bytes>)]) -> bool {
+    matches!(writes, [(key, None)] if key == OLD_FORMAT)
 }
 
 /// Stores executions.
@@ -297,8 +304,10 @@ pub trait Store: Send + Sync {
     }
 
     /// Gives the store the format that may have streams and chunks, unless it has it. Older programs refuse it from then on. It changes no table.
+    ///
+    /// The default asks through [`meta_put`](Store::meta_put), which every wrapper forwards. That changes nothing in a store without formats.
     fn raise_format(&self) -> StoreFuture<()> {
-        ready(Ok(()))
+        self.meta_put(vec![(OLD_FORMAT.to_owned(), None)])
     }
 
     /// Finishes what is queued, and closes the store. Every later call gets [`StoreError::Closed`].

@@ -56,7 +56,7 @@ pub async fn import(
     Target::with(place, async |target| {
         target.begin(OF_EXPORT).await?;
         let counts = Import::new(target).run(blocks).await?;
-        target.note(store::lineage::RESTORED, Some(Bytes::new())).await?;
+        target.note(store::continuity::RESTORED, Some(Bytes::new())).await?;
         target.finish().await?;
         Ok(counts)
     })

@@ -78,7 +78,7 @@ async fn of_server(frontend: &Frontend) -> DescribeStorageResponse {
             .iter()
             .flat_map(problems::of_cold_store)
             .chain(fills_up)
-            .chain(grace::problems(frontend))
+            .chain(problems::of_data(frontend))
             .collect(),
         database,
         growth,

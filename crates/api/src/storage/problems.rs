@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine::values::time::duration;
+use engine::values::time::{Timestamp, duration};
 use prose::duration::rounded;
 use prose::{counted, size};
 use proto::steadfast::api::v1::{
@@ -20,7 +20,9 @@ const BUCKET_INCOMPLETE: &str = "BucketIncomplete";
 const PACK_UNREADABLE: &str = "PackUnreadable";
 const MOVER_BEHIND: &str = "MoverBehind";
 const PACKS_NOT_DELETED: &str = "PacksNotDeleted";
-pub const REASONS: [&str; 7] = [
+const REDO_LOG_LOST: &str = "RedoLogLost";
+pub const REASONS: [&str; 8] = [
+    REDO_LOG_LOST,
     DISK_FILLS_UP,
     BUCKET_FAILS,
     BUCKET_INCOMPLETE,
@@ -32,6 +34,8 @@ pub const REASONS: [&str; 7] = [
 
 /// A growth is only a problem if the disk is full within so many times the span that shows it. A burst must wake nobody.
 const REACH: u32 = 200;
+/// Nothing mends a loss, so its problem ends when the operator has had the time to see it.
+const LOSS_SHOWN_FOR: Duration = Duration::from_secs(24 * 3600);
 
 impl Frontend {
     /// Those that this node knows without a query. Only the leader knows of the growth.
@@ -40,13 +44,33 @@ impl Frontend {
         let shown = Sizes::followed(self).map(|sizes| sizes.shown(disk, settings.disk_size, now));
         let fills_up =
             shown.and_then(|(size, growth)| of_growth(&size, &growth, settings.warn_within));
-        let others = fills_up.into_iter().chain(grace::problems(self));
+        let others = fills_up.into_iter().chain(of_data(self));
         self.own_storage().cold_store.iter().flat_map(of_cold_store).chain(others).collect()
     }
 }
 
 fn problem(reason: &str, summary: String, advice: String) -> ClusterProblem {
     ClusterProblem { reason: reason.to_owned(), summary, advice, ..ClusterProblem::default() }
+}
+
+/// What may be lost, and what is going to be deleted.
+pub(super) fn of_data(frontend: &Frontend) -> Vec<ClusterProblem> {
+    let node = &frontend.node;
+    let lost =
+        node.lost_commits.redo_log_lost_at().and_then(|at| of_redo_log(at, node.clock.now()));
+    lost.into_iter().chain(grace::problems(frontend)).collect()
+}
+
+fn of_redo_log(lost_at: Timestamp, now: Timestamp) -> Option<ClusterProblem> {
+    let summary =
+        "The database may lack acknowledged work, because its -redo file was missing or damaged.";
+    let advice = "That file had the last commits before a crash or a copy. If you still have the original files, stop the server and \
+        run `steadfast restore` on them; that sets aside all work since this start. This problem ends after a day.";
+    (now.since(lost_at) < LOSS_SHOWN_FOR).then(|| ClusterProblem {
+        is_critical: true,
+        since: Some(lost_at.to_proto()),
+        ..problem(REDO_LOG_LOST, summary.to_owned(), advice.to_owned())
+    })
 }
 
 pub(super) fn of_growth(
@@ -154,6 +178,12 @@ mod tests {
     use super::*;
 
     const DAY: Duration = Duration::from_secs(24 * 3600);
+
+    #[test]
+    fn a_lost_redo_log_is_a_problem_for_a_day() {
+        let is_shown = |age| of_redo_log(Timestamp(1), Timestamp(1).after(age)).is_some();
+        assert_eq!([Duration::ZERO, DAY / 2, DAY].map(is_shown), [true, true, false]);
+    }
 
     #[test]
     fn only_a_near_end_is_a_problem() {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use rusqlite::Connection;
+use store::continuity::REDO_LOG_LOST;
 use store::{
     AuditEntry, AuditQuery, Batch, ExecutionKey, Filter, NewRecord, Part, RedoPolicy, RowQuery,
     SqliteStore, Store, StoreError, Write,
@@ -70,6 +71,10 @@ fn damage_log(folder: &Folder, record: &[u8; 8]) {
     fs::write(redo(folder), bytes).unwrap();
 }
 
+fn knows_of_loss(store: &SqliteStore) -> bool {
+    wait(store.meta_get(REDO_LOG_LOST)).unwrap().is_some()
+}
+
 fn has_copy_of_log(folder: &Folder) -> bool {
     folder.path().join("steadfast.db-redo.damaged").exists()
 }
@@ -94,7 +99,7 @@ fn nothing_after_a_damaged_entry_is_applied_and_everybody_learns_of_it() {
     }
     let store = crashed.open_with_redo();
     assert_eq!(keys.each_ref().map(|key| records_of(&store, key)), [1, 0]);
-    assert!(has_copy_of_log(&crashed));
+    assert!(has_copy_of_log(&crashed) && knows_of_loss(&store));
     Shard::open(&store).commit(vec![append(&keys[0], 2)]);
 }
 
@@ -114,6 +119,27 @@ fn a_log_is_only_missed_after_a_crash() {
     assert!(![&folder, &backup, &crashed].into_iter().any(misses_log));
     fs::remove_file(redo(&crashed)).unwrap();
     assert!(misses_log(&crashed));
+}
+
+#[test]
+fn a_start_a_backup_and_a_dump_note_a_lost_log_from_its_first_entry_on() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    write_run(&store, 1);
+    let [whole, missing, cut] = [(); 3].map(|()| folder.crashed());
+    fs::remove_file(redo(&missing)).unwrap();
+    fs::write(redo(&cut), b"").unwrap();
+    drop(store);
+    for (files, is_lost) in [(folder, false), (whole, false), (missing, true), (cut, true)] {
+        let (backup, mut is_in_dump) = (Folder::new(), false);
+        let dumped = SqliteStore::dump(&files.file(), false, &mut |part| {
+            is_in_dump |= matches!(part, Part::Note(name, _) if name == REDO_LOG_LOST);
+            ControlFlow::Continue(())
+        });
+        assert_eq!((dumped, is_in_dump), (Ok(true), is_lost));
+        SqliteStore::copy(&files.file(), &backup.file()).unwrap();
+        assert_eq!([&backup, &files, &files].map(|it| knows_of_loss(&it.open())), [is_lost; 3]);
+    }
 }
 
 #[test]

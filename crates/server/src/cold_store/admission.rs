@@ -30,7 +30,14 @@ pub(crate) enum NotAdmitted {
 /// The store has cold runs, or cannot be read.
 pub(super) async fn admit_without_cold_store(registries: &Registries) -> Result<(), NotAdmitted> {
     let (store, peers) = (registries.store(), registries.peers());
-    let Some(packs) = store.packs() else { return Ok(()) };
+    let Some(packs) = store.packs() else {
+        if !cold::has_had_buckets(&*store).await? {
+            return Ok(());
+        }
+        store.close().await?;
+        let text = "this store has had a cold store, but shows no catalogue of packs; a wrapper must forward Store::packs";
+        return Err(NotAdmitted::Refused(text.to_owned()));
+    };
     if peers.is_some() {
         give_up_uploads(&*packs).await?;
     }
@@ -76,6 +83,7 @@ mod tests {
 
     use bytes::Bytes;
     use store::{MemoryStore, Store};
+    use test_stores::BareWrapper;
     use uuid::Uuid;
 
     use super::*;
@@ -106,6 +114,17 @@ mod tests {
         give_up_uploads(&*packs).await.unwrap();
         let used = Pack { revision: 2, state: PackState::Used, ..pack };
         assert_eq!(packs.cut(used, Vec::new()).await, Ok(None));
+    }
+
+    #[tokio::test]
+    async fn a_wrapper_must_not_hide_cold_runs() {
+        let admit = async |note: &str| {
+            let wrapper = Arc::new(BareWrapper(Arc::new(MemoryStore::new())));
+            wrapper.meta_put(vec![(note.to_owned(), Some(Bytes::new()))]).await.unwrap();
+            admit_without_cold_store(&Registries::new(wrapper, None)).await
+        };
+        admit(store::packs::COPY_NOTE).await.unwrap();
+        assert!(admit("cold/keep").await.unwrap_err().to_string().contains("Store::packs"));
     }
 
     #[tokio::test]

@@ -67,7 +67,7 @@ pub(crate) async fn open(
         return Ok((registries, None));
     };
     if store.packs().is_none() {
-        let text = "this kind of store has no catalogue of packs, so it cannot have a cold store";
+        let text = "this kind of store has no catalogue of packs, so it cannot have a cold store; a wrapper must forward Store::packs";
         return Err(NotAdmitted::Refused(text.to_owned()));
     }
     let tiered = Arc::new(Tiered::new(store, Reader::new(buckets)));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use store::lineage::{Lineage, Testimony};
+use store::continuity::{Continuity, Testimony};
 use store::site::{Site, Wait};
 use store::{Lease, Member, StoreError, View};
 use tokio::sync::watch;
@@ -37,7 +37,7 @@ pub(super) struct Status {
     /// Also if its site may not work any more.
     pub(super) is_fenced: watch::Sender<bool>,
     pub(super) standing: Standing,
-    pub(super) lineage: Shared<Lineage>,
+    pub(super) continuity: Shared<Continuity>,
     /// How many it has tried to commit.
     pub(super) batches: Shared<u64>,
 }
@@ -74,11 +74,11 @@ impl Node {
             site.map_or(Ok(()), |site| tables.admit(&site, other.as_ref()))?;
             trace::outline(format_args!("{name} joins"));
             let (at, lasts) = (scheduler::now(), millis(Lease::FIRST));
-            let lineage = tables.testify(Testimony::Nothing);
+            let continuity = tables.testify(Testimony::Nothing);
             tables.members.insert(id, MemberRow { name, commits: 0, at, lasts });
-            Ok::<_, Wait>(lineage)
+            Ok::<_, Wait>(continuity)
         });
-        let lineage = Shared::new(joined.await.map_err(unavailable)?.map_err(unavailable)?);
+        let continuity = Shared::new(joined.await.map_err(unavailable)?.map_err(unavailable)?);
         let (lease, standing) = (Shared::new(Lease::new(now)), Standing::new(now));
         let (view, is_fenced, batches) = Default::default();
         Ok(Self {
@@ -90,7 +90,7 @@ impl Node {
                 view,
                 is_fenced,
                 standing,
-                lineage,
+                continuity,
                 batches,
             }),
             commits: 0,
@@ -132,8 +132,8 @@ impl Node {
         unavailable("the database has lost commits")
     }
 
-    fn view(&mut self, Seen { members, owners, revision, lineage, site }: Seen) -> View {
-        *self.status.lineage.lock() = lineage;
+    fn view(&mut self, Seen { members, owners, revision, continuity, site }: Seen) -> View {
+        *self.status.continuity.lock() = continuity;
         self.status.note_site(site);
         let before = std::mem::take(&mut self.leases);
         let member = |(id, row, left): (Uuid, MemberRow, Millis)| {
@@ -224,11 +224,11 @@ impl Node {
             }
             let Status { id, ref database, endpoint, .. } = *self.status;
             let connection = database.connect();
-            let (commits, known) = (self.commits, self.status.lineage.lock().clone());
+            let (commits, known) = (self.commits, self.status.continuity.lock().clone());
             let settle = move |tables: &mut Tables| tables.settle(id, commits, &known);
             match database.query(endpoint, connection, settle).await {
-                Ok(Some((commits, lineage))) => {
-                    *self.status.lineage.lock() = lineage;
+                Ok(Some((commits, continuity))) => {
+                    *self.status.continuity.lock() = continuity;
                     (self.commits, self.connection) = (commits, Some(connection));
                     self.reconnected_at = Some(Instant::now());
                 }

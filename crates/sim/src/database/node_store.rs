@@ -126,7 +126,7 @@ impl Membership for NodeStore {
     }
 
     fn commits_lost_at(&self) -> Option<i64> {
-        self.status.lineage.lock().lost_at().filter(|_| !Plant::UnnoticedLoss.is_set())
+        self.status.continuity.lock().lost_at().filter(|_| !Plant::UnnoticedLoss.is_set())
     }
 }
 

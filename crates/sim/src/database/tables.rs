@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{FutureExt as _, TryFutureExt as _};
-use store::lineage::{Found, Lineage, Testimony};
+use store::continuity::{Continuity, Found, Testimony};
 use store::site::{self, Site};
 use store::{Batch, Bytes, Lease, Member, MemoryStore, Store, StoreError, StoreFuture};
 use tokio::time::Instant;
@@ -29,7 +29,7 @@ pub(super) struct Tables {
     pub(super) is_standby: bool,
     /// Whether it keeps its whole log, for a standby of the same site.
     pub(super) has_standby: bool,
-    lineage: Lineage,
+    continuity: Continuity,
     /// What the statement that runs has done to the data.
     changes: Vec<Change>,
     /// The transactions that the other site's database has not got.
@@ -41,7 +41,7 @@ pub(super) struct Tables {
 /// A write of the data. A standby repeats it.
 pub(super) type Change = Box<dyn Fn(&dyn Store) -> StoreFuture<u64> + Send>;
 
-type SmallTables = (BTreeMap<Uuid, MemberRow>, BTreeMap<u32, ShardRow>, Option<Site>, Lineage);
+type SmallTables = (BTreeMap<Uuid, MemberRow>, BTreeMap<u32, ShardRow>, Option<Site>, Continuity);
 
 pub(super) struct Transaction {
     time: Millis,
@@ -70,7 +70,7 @@ pub(super) struct Seen {
     pub(super) members: Vec<(Uuid, MemberRow, Millis)>,
     pub(super) owners: BTreeMap<u32, Uuid>,
     pub(super) revision: u64,
-    pub(super) lineage: Lineage,
+    pub(super) continuity: Continuity,
     pub(super) site: Option<Site>,
 }
 
@@ -142,7 +142,7 @@ impl Tables {
             return;
         }
         let small =
-            (self.members.clone(), self.shards.clone(), self.site.clone(), self.lineage.clone());
+            (self.members.clone(), self.shards.clone(), self.site.clone(), self.continuity.clone());
         if !self.changes.is_empty() || self.logged.as_ref() != Some(&small) {
             self.logged = Some(small.clone());
             let changes = std::mem::take(&mut self.changes);
@@ -157,7 +157,7 @@ impl Tables {
 
     pub(super) fn replay(&mut self, Transaction { changes, small, .. }: &Transaction) {
         changes.iter().for_each(|change| drop(self.data(change)));
-        (self.members, self.shards, self.site, self.lineage) = small.clone();
+        (self.members, self.shards, self.site, self.continuity) = small.clone();
     }
 
     /// The first part of each commit.
@@ -183,8 +183,8 @@ impl Tables {
         &mut self,
         id: Uuid,
         commits: u64,
-        known: &Lineage,
-    ) -> Option<(u64, Lineage)> {
+        known: &Continuity,
+    ) -> Option<(u64, Continuity)> {
         let (number, testimony) = match self.members.get_mut(&id) {
             Some(row) if row.commits >= commits => {
                 (row.commits, row.at) = (row.commits + 2, scheduler::now());
@@ -196,14 +196,14 @@ impl Tables {
         number.zip(Some(self.testify(testimony)))
     }
 
-    pub(super) fn testify(&mut self, testimony: Testimony<'_>) -> Lineage {
+    pub(super) fn testify(&mut self, testimony: Testimony<'_>) -> Continuity {
         let found = Found {
             incarnation: self.started_at.unwrap_or(0).to_string(),
             members: self.members.keys().copied().collect(),
             now: scheduler::wall_time().cast_signed() * 1_000_000,
         };
-        self.lineage = self.lineage.after(found, testimony);
-        self.lineage.clone()
+        self.continuity = self.continuity.after(found, testimony);
+        self.continuity.clone()
     }
 
     pub(super) fn look(&self) -> Seen {
@@ -217,7 +217,7 @@ impl Tables {
             members: self.members.iter().map(|(id, row)| (*id, row.clone(), left(row))).collect(),
             owners: self.shards.iter().map(|(shard, row)| (*shard, row.owner)).collect(),
             revision: registry.map_or(0, |changes| changes.revision),
-            lineage: self.lineage.clone(),
+            continuity: self.continuity.clone(),
             site: self.site.clone(),
         }
     }

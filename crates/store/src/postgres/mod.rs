@@ -8,13 +8,13 @@ mod apply;
 mod audit;
 mod compile;
 mod connection;
+mod continuity;
 mod dump;
 mod encoding;
 mod examine;
 mod expiry;
 mod failure;
 mod id_search;
-mod lineage;
 mod list;
 mod node;
 mod open;
@@ -394,6 +394,9 @@ impl Store for PostgresStore {
     }
 
     fn meta_put(&self, writes: Vec<(String, Option<Bytes>)>) -> StoreFuture<()> {
+        if crate::asks_to_raise_format(&writes) {
+            return self.raise_format();
+        }
         self.queue(|reply| Item::MetaPut { writes, reply })
     }
 

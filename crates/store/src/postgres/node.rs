@@ -18,8 +18,8 @@ use tokio_postgres::types::Type;
 
 use super::address::PostgresAddress;
 use super::connection::{Connection, within};
+use super::continuity;
 use super::failure::Failure;
-use super::lineage;
 use super::primary::{self, Primary, Sighting, lookout};
 use super::row::unsigned;
 use super::schema;
@@ -27,8 +27,8 @@ use super::site::{self, Admission, NotJoined};
 use super::statement::{Bound, Parameters};
 use super::status::{Ended, Joining, Standing, Status, Stopped};
 use super::view::{self, Views};
+use crate::continuity::{Continuity, Testimony};
 use crate::lease::Lease;
-use crate::lineage::{Lineage, Testimony};
 use crate::site::Phase;
 
 /// Between two attempts.
@@ -79,7 +79,7 @@ pub(super) struct Node {
     connection: Option<Connection>,
     views: Views,
     /// As this node has last read it.
-    lineage: Lineage,
+    continuity: Continuity,
     /// The last one that this node has stored.
     sighting: Option<Sighting>,
     failing_since: Option<Instant>,
@@ -101,7 +101,7 @@ impl Node {
         let standing = Standing::new(admission.name.clone(), admission.other.is_some(), joining);
         let status = Arc::new(Status::new(Primary::of(address), standing));
         let had_sites = schema::has_sites(&mut connection).await?;
-        let lineage = first_lineage(&mut connection, had_sites).await?;
+        let continuity = first_continuity(&mut connection, had_sites).await?;
         if had_sites {
             admission.begin(&mut connection, joining).await?;
         }
@@ -126,7 +126,7 @@ impl Node {
             commits: 0,
             connection: Some(connection),
             views: Views::default(),
-            lineage,
+            continuity,
             sighting: None,
             failing_since: None,
             attempted_at: Instant::now(),
@@ -151,7 +151,7 @@ impl Node {
             if had_sites {
                 results += &format!(", {}", site::row::SITE);
             }
-            results += &format!(", {}", lineage::columns());
+            results += &format!(", {}", continuity::columns());
             self.status.lease().begin_heartbeat(Instant::now());
             let committed =
                 self.commit(&CommitStatement { results, ..CommitStatement::default() }).await;
@@ -170,9 +170,9 @@ impl Node {
             self.status.note_site(site::row::parse(&row, view::END)?);
         }
         self.status.check()?;
-        let (lineage, incarnation) = lineage::read(&row)?;
-        if lineage.is_settled(&incarnation, self.status.id) {
-            self.note_lineage(lineage);
+        let (continuity, incarnation) = continuity::read(&row)?;
+        if continuity.is_settled(&incarnation, self.status.id) {
+            self.note_continuity(continuity);
         } else {
             // A pooler can change the server behind a connection.
             self.connection = None;
@@ -183,9 +183,9 @@ impl Node {
         Ok(())
     }
 
-    fn note_lineage(&mut self, lineage: Lineage) {
-        self.status.commits_lost_at.store(lineage.lost_at().unwrap_or(0), Ordering::SeqCst);
-        self.lineage = lineage;
+    fn note_continuity(&mut self, continuity: Continuity) {
+        self.status.commits_lost_at.store(continuity.lost_at().unwrap_or(0), Ordering::SeqCst);
+        self.continuity = continuity;
     }
 
     /// Tells the nodes that start later what this one sees of the hosts. After a failure, the next heartbeat does that.
@@ -349,9 +349,9 @@ impl Node {
         let read = |row: &Row| Ok::<(i64, bool), Failure>((row.try_get(0)?, row.try_get(1)?));
         let (ended, testimony) = match rows.first().map(read).transpose()? {
             Some((commits, has_sites)) if commits >= self.commits => {
-                let kept = lineage::testify(&mut connection, Testimony::Kept(self.status.id));
-                let lineage = attend(primary, changes, kept).await?;
-                self.note_lineage(lineage);
+                let kept = continuity::testify(&mut connection, Testimony::Kept(self.status.id));
+                let continuity = attend(primary, changes, kept).await?;
+                self.note_continuity(continuity);
                 (self.commits, self.has_sites, self.connection) =
                     (commits, has_sites, Some(connection));
                 self.views.reconnected_at = Some(Instant::now());
@@ -363,10 +363,10 @@ impl Node {
             Some((commits, _)) => {
                 (Ended::LostCommits(self.commits.abs_diff(commits)), Testimony::Lost)
             }
-            None => (Ended::Fenced, Testimony::Gone(&self.lineage)),
+            None => (Ended::Fenced, Testimony::Gone(&self.continuity)),
         };
         // If this fails, the node is still missed as a witness.
-        drop(within(LEAVE_TIME, lineage::testify(&mut connection, testimony)).await);
+        drop(within(LEAVE_TIME, continuity::testify(&mut connection, testimony)).await);
         self.status.stop(Stopped::Ended(ended));
         Ok(())
     }
@@ -418,11 +418,14 @@ impl Node {
 }
 
 /// This comes before the admission, with which the first node of a site ends its hand-over.
-async fn first_lineage(connection: &mut Connection, has_sites: bool) -> Result<Lineage, Failure> {
+async fn first_continuity(
+    connection: &mut Connection,
+    has_sites: bool,
+) -> Result<Continuity, Failure> {
     let site = if has_sites { site::row::read(connection).await? } else { None };
     let is_handed_over = site.is_some_and(|site| site.phase == Phase::HandingOver);
     let testimony = if is_handed_over { Testimony::HandedOver } else { Testimony::Nothing };
-    lineage::testify(connection, testimony).await
+    continuity::testify(connection, testimony).await
 }
 
 /// Adds the node's row, and returns its seat.

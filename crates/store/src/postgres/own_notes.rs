@@ -1,6 +1,6 @@
 //! The rows of `meta` that the store keeps for itself. They describe one database, so no scan and no export shows them.
 
-pub(super) const LINEAGE: &str = "postgres/lineage";
+pub(super) const CONTINUITY: &str = "postgres/lineage";
 pub(super) const SIGHTING: &str = "postgres/sighting";
 
 /// All other notes. More conditions may follow.

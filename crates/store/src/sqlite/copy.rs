@@ -43,6 +43,7 @@ impl SqliteStore {
         if known_version(&source, from).map_err(failed)?? == 0 {
             return Ok(None);
         }
+        let lacks_log = redo::absence(from, &source).is_some();
         // SQLite would take some relative paths for URIs.
         let to = beside(to, "");
         let name = to.as_os_str().as_encoded_bytes();
@@ -56,11 +57,14 @@ impl SqliteStore {
         let copy = open::visit(&to).map_err(failed)?;
         if let Some(redo) = redo {
             redo.apply_to(&copy)?;
-            redo::end_use(&copy).map_err(failed)?;
         }
+        if lacks_log {
+            redo::note_loss(&copy).map_err(failed)?;
+        }
+        redo::end_use(&copy).map_err(failed)?;
         packs::note_copy(&copy).map_err(failed)?;
         let mark = "INSERT OR REPLACE INTO meta (key, value) VALUES (?1, x'')";
-        copy.execute(mark, [crate::lineage::RESTORED]).map_err(failed)?;
+        copy.execute(mark, [crate::continuity::RESTORED]).map_err(failed)?;
         let verdict =
             copy.query_row("PRAGMA integrity_check(1)", (), |row| row.get::<_, String>(0));
         match verdict.map_err(failed)? {

@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
+use bytes::Bytes;
 use rusqlite::Connection;
 
 use super::open::{self, beside, known_version, open_error};
 use super::row::{COLUMN_COUNT, COLUMNS, NUMBER, blob, read, unsigned, uuid};
 use super::{SqliteStore, redo, schema};
 use crate::audit::AuditEntry;
+use crate::continuity::REDO_LOG_LOST;
 use crate::dump::{Dumped, Part, Sink, Stop, TABLES};
 use crate::error::StoreError;
 use crate::model::{NewRecord, Snapshot};
@@ -37,8 +39,9 @@ impl SqliteStore {
                 return Err(StoreError::Open { path: path.into(), cause: cause.into() });
             }
         }
+        let lacks_log = !is_running && redo::absence(path, &conn).is_some();
         redo::begin_complete_read(path, &conn, is_running)?;
-        Stop::failure(parts(&conn, sink)).map(|()| true).map_err(failed)
+        Stop::failure(parts(&conn, lacks_log, sink)).map(|()| true).map_err(failed)
     }
 
     /// Deletes all data in the file, except the note `kept`. The epochs stay.
@@ -67,10 +70,10 @@ impl From<rusqlite::Error> for Stop<rusqlite::Error> {
     }
 }
 
-fn parts(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>> {
+fn parts(conn: &Connection, lacks_log: bool, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>> {
     type Read = fn(&rusqlite::Row<'_>) -> rusqlite::Result<Part>;
-    let tables: [(&str, Read); 3] = [
-        ("SELECT key, value FROM meta", |row| Ok(Part::Note(row.get(0)?, blob(row, 1)?))),
+    notes(conn, lacks_log, sink)?;
+    let tables: [(&str, Read); 2] = [
         ("SELECT shard, epoch FROM shards", |row| Ok(Part::Epoch(row.get(0)?, unsigned(row, 1)?))),
         ("SELECT key, value FROM registry WHERE value IS NOT NULL", |row| {
             Ok(Part::Entry(row.get(0)?, blob(row, 1)?))
@@ -107,6 +110,16 @@ fn parts(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>>
         }
     }
     Ok(())
+}
+
+/// The notes that a server would find at its start.
+fn notes(conn: &Connection, lacks_log: bool, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>> {
+    let lost = lacks_log.then_some(REDO_LOG_LOST);
+    let mut stored = conn.prepare("SELECT key, value FROM meta WHERE key IS NOT ?1")?;
+    for note in stored.query_map([lost], |row| Ok(Part::Note(row.get(0)?, blob(row, 1)?)))? {
+        Stop::give(sink, note?)?;
+    }
+    lost.map_or(Ok(()), |key| Stop::give(sink, Part::Note(key.to_owned(), Bytes::new())))
 }
 
 fn audit_entries(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>> {

@@ -323,6 +323,9 @@ impl Store for SqliteStore {
     }
 
     fn meta_put(&self, writes: Vec<(String, Option<Bytes>)>) -> StoreFuture<()> {
+        if crate::asks_to_raise_format(&writes) {
+            return self.raise_format();
+        }
         self.access.queue(|reply| Item::MetaPut { writes, reply })
     }
 

@@ -144,6 +144,10 @@ impl Tables {
         self.checkpointer.turn(&self.conn);
     }
 
+    pub(super) fn begin_use_of_redo(&self) -> Result<(), StoreError> {
+        redo::begin_use(&self.conn).map_err(|cause| file_error(self.files.path(), &cause))
+    }
+
     pub(super) fn end_use_of_redo(&self) -> Result<(), StoreError> {
         redo::end_use(&self.conn).map_err(|cause| file_error(self.files.path(), &cause))
     }

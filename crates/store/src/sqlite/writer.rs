@@ -89,7 +89,10 @@ impl Writer {
         if items.is_empty() {
             return;
         }
-        if !self.is_room_scarce.load(Ordering::Relaxed) && self.redo.append(&items, &self.shards) {
+        let begin_use = || self.applier.tables().begin_use_of_redo();
+        if !self.is_room_scarce.load(Ordering::Relaxed)
+            && self.redo.append(&items, &self.shards, begin_use)
+        {
             self.redo.keep(self.counters.logged(items));
         } else {
             self.commit_to_tables(items);
@@ -113,7 +116,7 @@ impl Writer {
         self.redo.seal(&mut tables.backlog);
         let outcome = tables.commit(&items, &mut self.shards);
         if outcome.is_ok() && self.redo.is_broken() {
-            // There may be no room for a new file. If this fails, too, a start after a crash only gives a needless warning.
+            // There may be no room for a new file. If this fails, too, a start after a crash may raise a needless alert.
             drop(tables.end_use_of_redo());
         }
         self.redo.bypassed(&items, outcome.as_ref().err());

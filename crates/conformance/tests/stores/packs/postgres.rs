@@ -8,6 +8,7 @@ use store::{
     AuditEntry, Membership, Migration, Part, PostgresAddress, PostgresStore, Sites, Tables,
 };
 use test_postgres::{Fault, Postgres, Relay};
+use test_stores::BareWrapper;
 
 use super::*;
 use crate::postgres::{PATIENT, RUNTIME, SHARED, catch_up, new_schema, open};
@@ -95,6 +96,14 @@ fn a_role_that_may_not_create_tables_needs_a_migration_only_for_packs() {
     RUNTIME.block_on(PostgresStore::migrate_for_packs(&address)).unwrap();
     a_cut_and_a_recall_keep_the_later_records(&store);
     drop(open(&url));
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_wrapper_need_not_forward_the_raise() {
+    let (schema, url, _) = place();
+    let store = BareWrapper(Arc::new(open(&url)));
+    assert_eq!((wait(store.raise_format()), version(&schema)), (Ok(()), "5".into()));
 }
 
 #[test]

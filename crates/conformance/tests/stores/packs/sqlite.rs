@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 
 use rusqlite::Connection;
 use store::{Part, SqliteStore};
+use test_stores::BareWrapper;
 
 use super::*;
 
@@ -43,6 +44,13 @@ fn streams_and_packs_raise_the_format_in_any_order() {
         a_cut_and_a_recall_keep_the_later_records(&folder.open());
         assert_eq!(number(&folder, "user_version"), 11);
     }
+}
+
+#[test]
+fn a_wrapper_need_not_forward_the_raise() {
+    let folder = Folder::new();
+    let store = BareWrapper(Arc::new(folder.open()));
+    assert_eq!((wait(store.raise_format()), number(&folder, "user_version")), (Ok(()), 11));
 }
 
 #[test]

@@ -10,6 +10,7 @@ use super::super::open::{io_error, open_error};
 use super::backlog::{self, Backlog};
 use super::damaged_copy::{DamagedCopy, damaged_copy_of};
 use super::{RedoPolicy, Unapplied, file};
+use crate::continuity::REDO_LOG_LOST;
 use crate::error::StoreError;
 use crate::model::Batch;
 
@@ -35,6 +36,11 @@ fn is_in_use(conn: &Connection) -> rusqlite::Result<bool> {
         && conn.query_row("SELECT is_in_use FROM redo", (), |row| row.get(0))?)
 }
 
+/// Notes that the log is about to get commits, so that a start without it misses it.
+pub(in crate::sqlite) fn begin_use(conn: &Connection) -> rusqlite::Result<()> {
+    conn.execute_batch("UPDATE redo SET is_in_use = 1")
+}
+
 /// Notes that the tables have everything, so that the next start does not miss the log.
 pub(in crate::sqlite) fn end_use(conn: &Connection) -> rusqlite::Result<()> {
     if is_in_use(conn)? { conn.execute_batch("UPDATE redo SET is_in_use = 0") } else { Ok(()) }
@@ -49,6 +55,12 @@ pub(in crate::sqlite) fn absence(database: &Path, conn: &Connection) -> Option<S
             path.display()
         )
     })
+}
+
+/// Makes the next server raise an alert, and distrust the caches of workers. This must come before the database forgets its log.
+pub(in crate::sqlite) fn note_loss(conn: &Connection) -> rusqlite::Result<()> {
+    conn.execute("INSERT OR REPLACE INTO meta (key, value) VALUES (?1, x'')", [REDO_LOG_LOST])
+        .map(drop)
 }
 
 /// The content of a redo log, which a server may be writing. The caller must read the tables afterwards: they have all that the
@@ -130,16 +142,15 @@ pub(in crate::sqlite) fn recover(
     unapplied: &Arc<Unapplied>,
     policy: RedoPolicy,
 ) -> Result<Backlog, StoreError> {
+    let failed = |cause| open_error(database, &cause);
     let mut backlog = Backlog::new(Arc::clone(unapplied), policy.give_up_after);
     let log = LogCopy::read(database)?;
     if let Some(absence) = absence(database, conn) {
         tracing::error!("{absence}");
+        note_loss(conn).map_err(failed)?;
         if log.is_none() {
             // If the file comes back, its batches must not be applied over newer ones.
-            backlog.take_over(
-                Vec::new(),
-                generation(conn).map_err(|cause| open_error(database, &cause))?.wrapping_add(2),
-            );
+            backlog.take_over(Vec::new(), generation(conn).map_err(failed)?.wrapping_add(2));
         }
     }
     if let Some(kept) = damaged_copy_of(database) {
@@ -150,6 +161,7 @@ pub(in crate::sqlite) fn recover(
         let Missing { batches, has_gap, next_generation } = log.missing(conn)?;
         if has_gap {
             tracing::error!("{GAP}");
+            note_loss(conn).map_err(failed)?;
             let kept = DamagedCopy::prepare(database).and_then(DamagedCopy::keep);
             kept.map_err(|cause| io_error(&file::path_of(database), &cause))?;
         }

@@ -36,7 +36,9 @@ use uuid::Uuid;
 pub(super) use self::backlog::Backlog;
 pub(super) use self::damaged_copy::damaged_copy_of;
 use self::file::RedoFile;
-pub(super) use self::log_copy::{LogCopy, absence, begin_complete_read, disown, end_use, recover};
+pub(super) use self::log_copy::{
+    LogCopy, absence, begin_complete_read, begin_use, disown, end_use, note_loss, recover,
+};
 pub(super) use self::unapplied::Unapplied;
 use super::files::Files;
 use super::open::Purpose;
@@ -143,13 +145,18 @@ impl Redo {
     }
 
     /// Makes a group durable, if the log is the right place for it. If so, the caller must answer, and have the log [`keep`](Self::keep)
-    /// the batches. If not, it must try a transaction next.
-    pub(super) fn append(&mut self, items: &[Item], shards: &Shards) -> bool {
+    /// the batches. If not, it must try a transaction next. `begin_use` tells the tables of a new file.
+    pub(super) fn append(
+        &mut self,
+        items: &[Item],
+        shards: &Shards,
+        begin_use: impl FnOnce() -> Result<(), StoreError>,
+    ) -> bool {
         if self.unapplied.take_failure() {
             self.bypass_for = self.bypass_for.max(1);
         }
         self.is_meant_for(items)
-            && self.write_entry(items, shards).unwrap_or_else(|cause| {
+            && self.write_entry(items, shards, begin_use).unwrap_or_else(|cause| {
                 let path = file::path_of(self.files.path());
                 tracing::warn!(path = %path.display(), %cause, "commits bypass the redo log for a while");
                 self.give_up_file();
@@ -168,13 +175,20 @@ impl Redo {
     }
 
     /// Returns false if the tables would refuse a batch, or the segment has no room.
-    fn write_entry(&mut self, items: &[Item], shards: &Shards) -> io::Result<bool> {
+    fn write_entry(
+        &mut self,
+        items: &[Item],
+        shards: &Shards,
+        begin_use: impl FnOnce() -> Result<(), StoreError>,
+    ) -> io::Result<bool> {
         let (file, conn) = match &mut self.open {
             Some(open) => open,
             none => {
                 let conn = self.files.connect(Purpose::Read).map_err(io::Error::other)?;
                 let generation = log_copy::generation(&conn).map_err(io::Error::other)?;
-                none.insert((RedoFile::create(self.files.path(), generation)?, conn))
+                let file = RedoFile::create(self.files.path(), generation)?;
+                begin_use().map_err(io::Error::other)?;
+                none.insert((file, conn))
             }
         };
         let present = &mut self.present;

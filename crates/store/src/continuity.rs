@@ -9,10 +9,12 @@ use uuid::Uuid;
 
 /// A backup and an import leave this note empty. The first server on them writes the time into it.
 pub const RESTORED: &str = "storage/restored";
+/// Like [`RESTORED`], for a SQLite database whose redo log was missing or damaged. An export carries it along.
+pub const REDO_LOG_LOST: &str = "redo/lost";
 
 /// The times are in nanoseconds since the epoch, or 0 for never.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Lineage {
+pub struct Continuity {
     /// Empty before the first node.
     incarnation: String,
     /// When a node has last found a reason for doubt.
@@ -43,11 +45,11 @@ pub enum Testimony<'a> {
     Kept(Uuid),
     /// Some of its commits are missing.
     Lost,
-    /// Its row is gone, and it has last read this lineage. Within one incarnation, that is only a fence.
-    Gone(&'a Lineage),
+    /// Its row is gone, and it has last read this continuity. Within one incarnation, that is only a fence.
+    Gone(&'a Continuity),
 }
 
-impl Lineage {
+impl Continuity {
     pub fn lost_at(&self) -> Option<i64> {
         Some(if self.witnesses.is_empty() { self.lost } else { self.doubted }).filter(|at| *at != 0)
     }
@@ -96,7 +98,7 @@ impl Lineage {
     }
 }
 
-impl Display for Lineage {
+impl Display for Continuity {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
         write!(formatter, "{} {} {}", self.incarnation, self.doubted, self.lost)?;
         self.witnesses.iter().try_for_each(|member| write!(formatter, " {member}"))
@@ -115,15 +117,15 @@ mod tests {
         Found { incarnation: incarnation.to_owned(), members: members.to_vec(), now }
     }
 
-    fn first() -> Lineage {
-        Lineage::default().after(found("first", &[], 10), Nothing)
+    fn first() -> Continuity {
+        Continuity::default().after(found("first", &[], 10), Nothing)
     }
 
     #[test]
     fn a_new_incarnation_is_a_loss_until_all_members_have_found_their_commits() {
         let half = first().after(found("second", &[A, B], 20), Kept(A));
         assert_eq!(half.lost_at(), Some(20));
-        assert_eq!(Lineage::parse(&half.to_string()).as_ref(), Some(&half));
+        assert_eq!(Continuity::parse(&half.to_string()).as_ref(), Some(&half));
         let whole = half.after(found("second", &[A, B], 21), Kept(B));
         assert_eq!(whole.lost_at(), None);
         // B has died, and no later failover clears the doubt.

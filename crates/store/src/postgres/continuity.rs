@@ -1,12 +1,12 @@
-//! Reads and writes the [`Lineage`] of the database.
+//! Reads and writes the [`Continuity`] of the database.
 
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 use super::connection::Connection;
 use super::failure::Failure;
-use super::own_notes::{self, LINEAGE};
-use crate::lineage::{Found, Lineage, Testimony};
+use super::own_notes::{self, CONTINUITY};
+use crate::continuity::{Continuity, Found, Testimony};
 
 /// A promoted standby, a recovered backup and a snapshot of a disk have another start time. A restored dump has other files.
 /// The timeline would miss the last two, and hosted databases may withhold it.
@@ -15,32 +15,35 @@ const INCARNATION: &str =
 
 /// The columns for [`read`].
 pub(super) fn columns() -> String {
-    format!("{} AS lineage, {INCARNATION} AS incarnation", own_notes::read(LINEAGE))
+    format!("{} AS continuity, {INCARNATION} AS incarnation", own_notes::read(CONTINUITY))
 }
 
-/// The stored lineage, and the present incarnation.
-pub(super) fn read(row: &Row) -> Result<(Lineage, String), Failure> {
-    Ok((Lineage::parse(row.try_get("lineage")?).unwrap_or_default(), row.try_get("incarnation")?))
+/// The stored continuity, and the present incarnation.
+pub(super) fn read(row: &Row) -> Result<(Continuity, String), Failure> {
+    Ok((
+        Continuity::parse(row.try_get("continuity")?).unwrap_or_default(),
+        row.try_get("incarnation")?,
+    ))
 }
 
-/// Adds what a node knows to the stored lineage, and returns the result.
+/// Adds what a node knows to the stored continuity, and returns the result.
 pub(super) async fn testify(
     connection: &mut Connection,
     testimony: Testimony<'_>,
-) -> Result<Lineage, Failure> {
+) -> Result<Continuity, Failure> {
     let look = format!(
         "SELECT ARRAY(SELECT id FROM nodes), (extract(epoch FROM clock_timestamp()) * 1e9)::bigint, {}",
         columns()
     );
     let replace =
-        own_notes::write(LINEAGE) + " WHERE meta.value = convert_to($2, 'UTF8') RETURNING 1";
+        own_notes::write(CONTINUITY) + " WHERE meta.value = convert_to($2, 'UTF8') RETURNING 1";
     // Other nodes testify at the same time.
     loop {
         let row = connection.query_one(&look).await?;
         let (stored, incarnation) = read(&row)?;
         let found = Found { incarnation, members: row.try_get(0)?, now: row.try_get(1)? };
         let next = stored.after(found, testimony);
-        let (new, old): (String, String) = (next.to_string(), row.try_get("lineage")?);
+        let (new, old): (String, String) = (next.to_string(), row.try_get("continuity")?);
         let bound = [(&new as _, Type::TEXT), (&old as _, Type::TEXT)];
         if next == stored || !connection.query(&replace, &bound).await?.is_empty() {
             if next.lost_at() > stored.lost_at() {
