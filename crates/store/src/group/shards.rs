@@ -1,15 +1,17 @@
 //! Decides which batches are written: those of their shard's present epoch that contradict nothing.
 
+use std::sync::Arc;
+
 use hashbrown::{HashMap, HashSet};
 use uuid::Uuid;
 
 use crate::error::StoreError;
 use crate::model::{Batch, ExecutionKey, Write};
 
-/// The shards that this store writes.
+/// The shards that this store writes. A clone shares them until one changes, which ordinary commits never cause.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Shards {
-    all: HashMap<u32, Shard>,
+    all: Arc<HashMap<u32, Shard>>,
     /// The shards for which the present transaction opens an epoch, with their previous state.
     opened: Vec<(u32, Shard)>,
 }
@@ -31,7 +33,7 @@ impl Shards {
     /// Shards with these epochs.
     pub(crate) fn new(epochs: impl IntoIterator<Item = (u32, u64)>) -> Self {
         let shard = |(number, epoch)| (number, Shard { epoch, ..Shard::default() });
-        Self { all: epochs.into_iter().map(shard).collect(), opened: Vec::new() }
+        Self { all: Arc::new(epochs.into_iter().map(shard).collect()), opened: Vec::new() }
     }
 
     pub(crate) fn has(&self, number: u32) -> bool {
@@ -45,17 +47,17 @@ impl Shards {
 
     /// Adds a shard that this node has taken, with its last epoch.
     pub(crate) fn add(&mut self, number: u32, epoch: u64) {
-        self.all.insert(number, Shard { epoch, ..Shard::default() });
+        Arc::make_mut(&mut self.all).insert(number, Shard { epoch, ..Shard::default() });
     }
 
     /// Removes a shard that this node gives away. Its batches are refused from now on.
     pub(crate) fn remove(&mut self, number: u32) {
-        self.all.remove(&number);
+        Arc::make_mut(&mut self.all).remove(&number);
     }
 
     /// Opens a new epoch and returns its number. It is final after [`end_transaction`](Self::end_transaction).
     pub(crate) fn open_epoch(&mut self, number: u32, last: Option<u64>) -> Result<u64, StoreError> {
-        let shard = self.all.entry(number).or_default();
+        let shard = Arc::make_mut(&mut self.all).entry(number).or_default();
         if let Some(epoch) = last.filter(|last| *last != shard.epoch) {
             return Err(StoreError::Fenced { shard: number, epoch, current: shard.epoch });
         }
@@ -66,7 +68,7 @@ impl Shards {
 
     /// If the transaction is not durable, no caller learns about the epochs that it has opened, so they are taken back.
     pub(crate) fn end_transaction(&mut self, is_durable: bool) {
-        self.all.extend(self.opened.drain(..).rev().filter(|_| !is_durable));
+        Arc::make_mut(&mut self.all).extend(self.opened.drain(..).rev().filter(|_| !is_durable));
     }
 
     /// Refuses a batch of another epoch, and one that contradicts what is stored.
@@ -112,7 +114,9 @@ impl Shards {
     /// Called when a batch was not written. Later batches must not be written either: after a conflict, those with the
     /// same runs; after a failure, all of the shard.
     pub(crate) fn fail(&mut self, batch: &Batch, error: &StoreError) {
-        let shard = self.all.get_mut(&batch.shard).filter(|shard| shard.epoch == batch.epoch);
+        let shard = Arc::make_mut(&mut self.all)
+            .get_mut(&batch.shard)
+            .filter(|shard| shard.epoch == batch.epoch);
         match (shard, error) {
             (Some(shard), StoreError::Conflict { .. }) => {
                 shard.refused.extend(batch.writes.iter().map(|write| write.key.run_id));
@@ -175,4 +179,20 @@ fn check_write(write: &Write, stored: Stored<'_>) -> Result<Option<u64>, StoreEr
         return refuse("a snapshot of records that are not there");
     }
     Ok(Some(next))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_clone_is_shared_until_a_batch_fails() {
+        let mut shards = Shards::new([(1, 7)]);
+        let before = shards.clone();
+        let batch = Batch { shard: 1, epoch: 7, writes: Vec::new(), audit: Vec::new() };
+        shards.admit(&batch, |_| None).unwrap();
+        assert!(Arc::ptr_eq(&shards.all, &before.all));
+        shards.fail(&batch, &StoreError::Closed);
+        assert!(before.is_writable(1) && !shards.is_writable(1));
+    }
 }
