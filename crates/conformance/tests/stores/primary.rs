@@ -227,3 +227,33 @@ fn a_stall_of_the_database_costs_few_connections_and_no_long_lease() {
     let end = look(&other).member(slow.id()).unwrap().promise_end;
     assert!(end <= tokio::time::Instant::now() + Lease::MAX);
 }
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_function_that_fails_is_not_taken_for_a_withheld_one() {
+    let primary = new_primary();
+    let store = open(&url("a", &[primary.port()]));
+    let origin = || wait(store.packs().unwrap().identity()).map(|it| it.origin);
+    primary.sql(
+        "ALTER FUNCTION pg_control_system RENAME TO real_system; \
+         ALTER FUNCTION pg_last_wal_receive_lsn RENAME TO real_lsn",
+    );
+    // Each new connection asks for the system, too, among other columns.
+    let fail_with = |code: &str| {
+        let raise = format!("RAISE 'out of order' USING ERRCODE = '{code}'");
+        primary.sql(&format!(
+            "CREATE OR REPLACE FUNCTION pg_catalog.pg_control_system(OUT system_identifier bigint, OUT other int) LANGUAGE plpgsql AS $$ BEGIN \
+             IF current_query() LIKE '%system_identifier' THEN {raise}; END IF; system_identifier := (real_system()).system_identifier; END $$; \
+             CREATE OR REPLACE FUNCTION pg_catalog.pg_last_wal_receive_lsn() RETURNS pg_lsn LANGUAGE plpgsql AS $$ BEGIN {raise}; END $$"
+        ));
+    };
+    let away = Relay::to(primary.port());
+    away.cut(true);
+    let both = [primary.port(), away.port()];
+    fail_with("query_canceled");
+    assert!(origin().unwrap_err().to_string().contains("out of order"));
+    assert_refused(&url("b", &both), "out of order");
+    fail_with("feature_not_supported");
+    assert_eq!(origin(), Ok(None));
+    assert!(!try_open(&url("c", &both)).is_err_and(|it| it.to_string().contains("out of order")));
+}

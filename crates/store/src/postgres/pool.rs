@@ -19,6 +19,7 @@ use super::failure::Failure;
 use super::opening::ROOM_WAIT;
 use super::primary::Primary;
 use super::statement::Parameters;
+use super::withheld::is_withheld;
 use crate::StoreFuture;
 use crate::error::StoreError;
 use crate::sync::lock;
@@ -155,6 +156,17 @@ impl Pool {
             }
             (read.answer)(rows.map_err(StoreError::unavailable)?)
         })
+    }
+
+    /// `None` if a hosted database withholds a part of the statement. No failure counts for [`Self::fault`].
+    pub(super) async fn read_unless_withheld<T>(
+        &self,
+        read: Read<T>,
+    ) -> Result<Option<T>, StoreError> {
+        match self.query(&read.text, &read.parameters).await? {
+            Err(failure) if is_withheld(&failure) => Ok(None),
+            rows => (read.answer)(rows.map_err(StoreError::unavailable)?).map(Some),
+        }
     }
 
     /// As [`Self::read`], when it is the turn of this namespace.

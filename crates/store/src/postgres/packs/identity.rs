@@ -39,7 +39,7 @@ pub(super) async fn read(
     };
     let (may_read_system, has_sites): (bool, bool) = (row.try_get(2)?, row.try_get(3)?);
     // A hosted database may refuse a function that it grants.
-    if may_read_system && let Ok(row) = pool.read(select(SYSTEM)).await {
+    if may_read_system && let Some(row) = pool.read_unless_withheld(select(SYSTEM)).await? {
         identity.origin = Some(number(&row, 0)?);
     }
     if has_sites {

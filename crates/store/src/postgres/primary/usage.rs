@@ -4,12 +4,13 @@ use super::sighting::Sighting;
 use crate::postgres::connection::Connection;
 use crate::postgres::failure::Failure;
 use crate::postgres::own_notes::{self, SIGHTING};
+use crate::postgres::withheld;
 
 /// Without `pg_monitor`, the state of a standby is null.
-const IS_BLOCKED: &str = "SELECT current_setting('synchronous_standby_names') <> '' \
+const IS_BLOCKED: &str = "current_setting('synchronous_standby_names') <> '' \
     AND NOT EXISTS (SELECT FROM pg_stat_replication WHERE sync_state IS DISTINCT FROM 'async')";
 /// The position outlasts a promotion, but no restart.
-const WAS_STANDBY: &str = "SELECT pg_last_wal_receive_lsn() IS NOT NULL";
+const WAS_STANDBY: &str = "pg_last_wal_receive_lsn() IS NOT NULL";
 
 /// The times are seconds since the epoch.
 #[derive(Debug, Clone, Copy, Default)]
@@ -35,8 +36,8 @@ pub(super) struct Usage {
 impl Usage {
     pub(super) async fn read(connection: &mut Connection) -> Result<Self, Failure> {
         // First, so that no commit comes after those that are counted.
-        let is_blocked = holds(connection, IS_BLOCKED).await;
-        let was_standby = holds(connection, WAS_STANDBY).await;
+        let is_blocked = withheld::value(connection, IS_BLOCKED).await?.unwrap_or(false);
+        let was_standby = withheld::value(connection, WAS_STANDBY).await?.unwrap_or(false);
         let text = format!(
             "SELECT extract(epoch FROM max(at))::bigint, extract(epoch FROM now())::bigint, \
              (SELECT hashtext(encode(value, 'hex')) FROM meta WHERE key = 'clock'), \
@@ -66,9 +67,4 @@ impl Usage {
                 None => self.work == copy.work,
             }
     }
-}
-
-/// False if a hosted database withholds the answer.
-async fn holds(connection: &mut Connection, query: &str) -> bool {
-    connection.query_one(query).await.is_ok_and(|row| row.try_get(0).unwrap_or(false))
 }
