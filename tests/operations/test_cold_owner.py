@@ -124,6 +124,8 @@ def test_a_snapshot_in_the_same_place_is_betrayed_by_a_pack_of_any_namespace(tmp
     original.store.write_bytes(snapshot)
     with ColdServer(tmp_path) as server:
         assert "Another copy" in server.run("cold", "purge", "--namespace", "default", "--yes", code=1)
+    with ColdServer(tmp_path, "--cold-keep", "0s") as server:
+        assert "Another copy" in server.run("cold", "purge", "--namespace", "default", "--yes", code=1)
 
 
 @pytest.mark.parametrize("lost", ["all", "packs", "second bucket"])
@@ -148,7 +150,7 @@ def test_nothing_is_cut_while_a_bucket_may_be_the_wrong_one(lost, tmp_path):
 def test_a_purge_reaches_a_bucket_that_has_missed_an_earlier_one(tmp_path):
     with ColdServer(tmp_path, cold=False) as server:
         gone, _ = finished(server.client), finished(server.client)
-    with ColdServer(tmp_path, buckets=2) as server:
+    with ColdServer(tmp_path, "--cold-keep", "0s", buckets=2) as server:
         server.await_cold(2)
         server.client("DeleteWorkflowExecution", workflow_execution=gone.execution())
         server.await_cold(1)

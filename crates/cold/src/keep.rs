@@ -6,7 +6,9 @@ use engine::values::steady_time::SteadyTime;
 use engine::values::time::Timestamp;
 use prose::duration::rounded;
 use prost::Message;
+use store::{Store, StoreError};
 
+const NOTE: &str = "cold/keep";
 const GRACE: Duration = Duration::from_secs(24 * 3600);
 
 /// The spans are in milliseconds.
@@ -22,6 +24,14 @@ pub(crate) struct Keep {
 }
 
 impl Keep {
+    pub(crate) async fn read(store: &dyn Store) -> Result<Option<Self>, StoreError> {
+        Ok(store.meta_get(NOTE).await?.and_then(|note| Self::decode(note).ok()))
+    }
+
+    pub(crate) async fn write(self, store: &dyn Store) -> Result<(), StoreError> {
+        store.meta_put(vec![(NOTE.to_owned(), Some(self.encode_to_vec().into()))]).await
+    }
+
     pub(crate) fn following(self, flag: Duration, has_packs: bool, time: &SteadyTime) -> Self {
         let wanted = u64::try_from(flag.as_millis()).unwrap_or(u64::MAX);
         let since = if wanted == self.wanted { Timestamp(self.since) } else { time.time() };

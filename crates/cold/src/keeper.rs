@@ -8,8 +8,6 @@ use std::time::Duration;
 use base::sync::lock;
 use engine::Namespace;
 use engine::values::time::Timestamp;
-use prost::Message as _;
-use store::Store;
 use store::packs::{Pack, PackQuery, PackState};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
@@ -24,8 +22,6 @@ use crate::{Cold, PackName, rules};
 const TICK: Duration = Duration::from_millis(500);
 /// So many packs get a look in each round although their retention is not over: users may have deleted their runs.
 const EARLY_LOOKS: usize = 32;
-/// The key of the note that has the [`Keep`].
-const KEEP: &str = "cold/keep";
 
 pub(crate) async fn run(cold: Arc<Cold>) {
     if cold.settings.is_read_only {
@@ -126,7 +122,7 @@ impl Keeper {
 
     async fn follow_keep(&mut self, cold: &Cold, has_packs: bool) -> Result<Keep, Failure> {
         if self.keep.is_none() {
-            self.keep = cold.tiered().meta_get(KEEP).await?.and_then(|it| Keep::decode(it).ok());
+            self.keep = Keep::read(&**cold.tiered()).await?;
         }
         let keep = self.keep.unwrap_or_default().following(
             cold.settings.keep,
@@ -134,9 +130,7 @@ impl Keeper {
             &cold.clock.read(),
         );
         if self.keep != Some(keep) {
-            cold.tiered()
-                .meta_put(vec![(KEEP.to_owned(), Some(keep.encode_to_vec().into()))])
-                .await?;
+            keep.write(&**cold.tiered()).await?;
             (self.keep, self.next_deletion) = (Some(keep), Timestamp::MIN);
         }
         Ok(keep)

@@ -152,21 +152,23 @@ impl Cold {
             // Another node may have claimed a bucket between the reads.
             survey = self.survey().await?;
             if let Some(doubt) = self.doubts(&survey).await?.into_iter().next() {
-                drop(self.contest(&survey).await);
+                if let Err(error) = self.contest(&survey).await {
+                    tracing::warn!(%error, "the site that has taken over is not told that this one still works, and may erase packs that it needs");
+                }
                 return Err(doubt.into());
             }
         }
         lock(&self.health).may_lack_packs = survey.notes.contains_key(UNFILLED);
         let are_new = survey.claim.urls != self.sorted_urls();
-        if are_new || survey.owner_records().count() < survey.found.len() {
-            match self.claim(&survey, are_new).await {
-                Err(Failure::Bucket(_)) if !is_for_move => {}
-                claimed => claimed?,
-            }
-        } else if self.is_renewal_due(&survey)
-            || survey.owner_records().any(|record| *record != survey.own)
+        let is_unclaimed = are_new || survey.owner_records().count() < survey.found.len();
+        let is_outdated = survey.owner_records().any(|record| *record != survey.own);
+        if (is_unclaimed || is_outdated || self.is_renewal_due(&survey))
+            && let Err(error) = self.claim(&survey, are_new).await
         {
-            drop(self.claim(&survey, false).await);
+            if is_unclaimed && (is_for_move || !matches!(error, Failure::Bucket(_))) {
+                return Err(error);
+            }
+            tracing::warn!(%error, "the owner record of a bucket is not up to date; the server tries again");
         }
         Ok(survey)
     }

@@ -7,6 +7,7 @@ use uuid::Uuid;
 
 use crate::catalogue::first_id_at;
 use crate::failure::Failure;
+use crate::keep::Keep;
 use crate::{Bucket, Cold, ColdError, Fault, Folder, PackName};
 
 /// A pack that the catalogue does not name shows for this long that another database uses the bucket.
@@ -16,7 +17,10 @@ const NEWEST: usize = 64;
 
 /// A sentence about a new pack, from this id on, that the catalogue does not name.
 pub(crate) async fn of_another_writer(cold: &Cold, from: Uuid) -> Result<Option<String>, Failure> {
-    let since = cold.clock.read().wall().before(cold.settings.keep.min(COUNT_FOR));
+    let (stored, time) = (Keep::read(&**cold.tiered()).await?, cold.clock.read());
+    // The keeper may not have seen the flag yet.
+    let keep = stored.unwrap_or_default().following(cold.settings.keep, true, &time);
+    let since = time.wall().before(keep.in_force().min(COUNT_FOR));
     let (catalogue, from) = (cold.catalogue()?, from.max(first_id_at(since)));
     let first_day = PackName { namespace: Uuid::nil(), id: from, generation: 1 }.folder().day;
     for bucket in cold.buckets().each() {
