@@ -101,6 +101,16 @@ def test_no_server_starts_on_a_store_whose_work_has_moved(kind, exported, tmp_pa
             assert deployment.shown(server) == shown
 
 
+def test_a_move_that_fails_says_that_the_store_is_marked(exported, tmp_path):
+    old, file = tmp_path / "old.db", tmp_path / "app.export"
+    steadfast("import", exported[2] / "app.export", "-f", old)
+    change(old, "DELETE FROM journal WHERE seq = 1")
+    assert "--undo-move" not in steadfast("export", "-f", old, file, fails=True)
+    said = steadfast("export", "--move", "-f", old, file, fails=True)
+    assert "has lost records" in said and "--undo-move" in said
+    assert "would run twice" in refused_start("-f", old)
+
+
 def test_bad_input_changes_nothing(exported, tmp_path):
     _, _, folder = exported
     whole, file, new = (folder / "app.export").read_bytes(), tmp_path / "bad", tmp_path / "new.db"

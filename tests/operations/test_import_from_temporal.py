@@ -1,5 +1,6 @@
 """`steadfast import --from-temporal` (docs/migrate/from-temporal.md#import-from-a-running-server), with the Python SDK."""
 
+import re
 from datetime import timedelta
 
 import commands
@@ -275,6 +276,9 @@ async def test_the_work_ends_there_and_goes_on_here(temporal, tmp_path):
         for id_, _, _ in running:
             assert await has_status(theirs.get_workflow_handle(id_), WorkflowExecutionStatus.TERMINATED)
         assert (await theirs.get_schedule_handle("nightly").describe()).schedule.state.paused
+    fresh = tmp_path / "fresh.db"
+    assert re.search('"order".*into another store has terminated it', steadfast(*command[:-1], fresh, fails=True))
+    assert "has not finished" in refused_start("-f", fresh)
     with serving(*place) as server:
         ours = await Client.connect(server.address, namespace="shop")
         assert await listed(ours, "ExecutionStatus = 'Running'") == running

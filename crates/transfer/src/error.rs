@@ -37,6 +37,10 @@ pub enum MoveError {
     NoColdStore(String),
     #[error("{0} has an import that did not finish; repeat that one")]
     Unfinished(String),
+    #[error(
+        "{cause}. {place} is marked as moved, so no server starts on it; repeat the export, or run `steadfast export --undo-move`"
+    )]
+    AfterMark { place: String, cause: Box<Self> },
     #[error("{} exists; choose another name, or pass --overwrite", .0.display())]
     Exists(PathBuf),
     /// The operator has asked for something that would do harm, or the data cannot be moved.

@@ -45,11 +45,21 @@ pub async fn export(
     may_overwrite: bool,
     progress: &dyn Progress,
 ) -> Result<Counts, MoveError> {
-    let Some(file) = file else { return write(source, stdout().lock(), progress).await };
-    let new = NewFile::create(file, may_overwrite)?;
-    let counts = write(source, new.file(), progress).await?;
-    new.finish()?;
-    Ok(counts)
+    let (place, moves) = (source.place, source.moves);
+    let new = file.map(|file| NewFile::create(file, may_overwrite)).transpose()?;
+    // The import at the other end of a pipe should not begin in vain.
+    if source.buckets.is_none() && place.in_buckets().await.is_ok_and(|found| found.used_packs > 0)
+    {
+        return Err(MoveError::NoColdStore(place.to_string()));
+    }
+    if !moves {
+        return write_to(source, new, progress).await;
+    }
+    // Before the first byte, so that there is no moment at which servers could start on both stores.
+    set_moved(place, true).await?;
+    let written = write_to(source, new, progress).await;
+    written
+        .map_err(|cause| MoveError::AfterMark { place: place.to_string(), cause: Box::new(cause) })
 }
 
 /// Keeps servers off a store because its work moves to another one, or admits them again.
@@ -69,19 +79,22 @@ pub async fn set_moved(place: &Place, is_moved: bool) -> Result<(), MoveError> {
     .await
 }
 
+async fn write_to(
+    source: Source<'_>,
+    new: Option<NewFile>,
+    progress: &dyn Progress,
+) -> Result<Counts, MoveError> {
+    let Some(new) = new else { return write(source, stdout().lock(), progress).await };
+    let counts = write(source, new.file(), progress).await?;
+    new.finish()?;
+    Ok(counts)
+}
+
 async fn write(
-    Source { place, buckets, is_live, moves }: Source<'_>,
+    Source { place, buckets, is_live, .. }: Source<'_>,
     out: impl Write,
     progress: &dyn Progress,
 ) -> Result<Counts, MoveError> {
-    // The import at the other end of a pipe should not begin in vain.
-    if buckets.is_none() && place.in_buckets().await.is_ok_and(|found| found.used_packs > 0) {
-        return Err(MoveError::NoColdStore(place.to_string()));
-    }
-    if moves {
-        // Before the first byte, so that there is no moment at which servers could start on both stores.
-        set_moved(place, true).await?;
-    }
     progress.begin("Exporting", place.size());
     let is_raised = is_raised(place, is_live).await?;
     let mut export = Export {

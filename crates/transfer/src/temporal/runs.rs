@@ -317,7 +317,8 @@ impl Taker<'_> {
         if watcher.is_none() && known.is_some() && known == progress {
             return Ok(Outcome::Known);
         }
-        if self.is_action_of_served_schedule(description.as_ref()).await? {
+        let open = description.as_ref().and_then(info).filter(|info| info.close_time.is_none());
+        if self.is_action_of_served_schedule(open).await? {
             return Ok(Outcome::Known);
         }
         let events = match progress {
@@ -335,7 +336,7 @@ impl Taker<'_> {
             return Ok(Outcome::Gone(Some(key.run_id)));
         };
         if is_ended_by_import(&events) {
-            return Ok(Outcome::Known);
+            return self.check_moved_here(info(&description)).await.map(|()| Outcome::Known);
         }
         let was_used = match known {
             Some((length, _)) => is_used_after(&events, length),
@@ -411,6 +412,18 @@ impl Taker<'_> {
         Ok(())
     }
 
+    /// The import that has terminated a run may have written to another store.
+    async fn check_moved_here(&self, info: Option<&WorkflowExecutionInfo>) -> Result<(), Failure> {
+        let chain = info.map_or("", |info| info.first_run_id.as_str());
+        if self.writer.is_chain_served(chain).await?
+            || self.is_action_of_served_schedule(info).await?
+        {
+            return Ok(());
+        }
+        let text = "an import into another store has terminated it there; use that store";
+        Err(Failure::OfOne(text.to_owned()))
+    }
+
     async fn ours(&self, workflow_id: &str, run_id: Uuid) -> Result<Ours, StoreError> {
         let mut note = self.writer.note(Kind::Workflow, &run_id.to_string()).await?;
         if let Some(note) = note.take_if(|note| self.writer.is_served(note)) {
@@ -456,10 +469,9 @@ impl Taker<'_> {
     /// A schedule goes on starting workflows on the Temporal server. Once it runs here, those are doubles.
     async fn is_action_of_served_schedule(
         &self,
-        description: Option<&Description>,
+        info: Option<&WorkflowExecutionInfo>,
     ) -> Result<bool, StoreError> {
-        let open = description.and_then(info).filter(|info| info.close_time.is_none());
-        let Some(Value::Keyword(id)) = open.and_then(schedule_id) else { return Ok(false) };
+        let Some(Value::Keyword(id)) = info.and_then(schedule_id) else { return Ok(false) };
         let note = self.writer.note(Kind::Schedule, &id).await?;
         Ok(note.is_some_and(|note| self.writer.is_served(&note)))
     }
@@ -502,7 +514,7 @@ pub(super) async fn is_used_since(
     Ok(is_used_after(&events.unwrap_or_default(), note.history_length))
 }
 
-/// Whether an import has terminated this run. Its work goes on here, and its id must stay free for that.
+/// Whether an import has terminated this run. Its work goes on in that import's store, and its id must stay free for that.
 fn is_ended_by_import(events: &[HistoryEvent]) -> bool {
     matches!(
         events.last().and_then(|event| event.attributes.as_ref()),
