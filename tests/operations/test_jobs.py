@@ -226,6 +226,9 @@ def test_a_full_disk_refuses_jobs_and_loses_none(tmp_path):
 def test_a_script_adds_a_job_once_and_hears_what_is_wrong():
     with serving("--in-memory", "--audit") as server:
         assert [call(server, "q/add", {"data": "s3cret"}, Idempotency_Key=key).json["id"] for key in "aab"] == ["1", "1", "2"]
+        reused = call(server, "q/add", {"data": "other"}, Idempotency_Key="a")
+        assert reused.json["id"] == "1" and "other arguments" in reused.json["warning"]
+        assert "warning" not in call(server, "q/add", b'{ "data":"s3cret" }', Idempotency_Key="a").json
         for path, body, status, code in [
             ("q/add", b"{", 400, "invalid"),
             ("q/add", [], 400, "invalid"),

@@ -41,6 +41,10 @@ pub enum Refusal {
     ActiveJobs,
     #[error("the session has confirmed this operation, so its outcome is gone")]
     Confirmed,
+    #[error(
+        "an earlier request with this Idempotency-Key had other arguments, and only that one counts"
+    )]
+    KeyReused,
     #[error("the answer to this batch is full; repeat the operation")]
     AnswerFull,
     #[error("a row of the queue is damaged; restore a backup, or obliterate the queue")]
@@ -72,6 +76,7 @@ impl Refusal {
             Self::SchedulerBusy => "scheduler-busy",
             Self::GroupFull(_) => "group-full",
             Self::ActiveJobs => "active-jobs",
+            Self::KeyReused => "key-reused",
             Self::AnswerFull => "unavailable",
             Self::Damaged | Self::Panicked => "internal",
         }

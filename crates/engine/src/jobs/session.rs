@@ -2,9 +2,11 @@
 //!
 //! The session's row has the outcomes that the caller has not confirmed. It is written with the changes.
 
+use bytes::Bytes;
 use prost::Message as _;
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Ended, Outcome, outcome};
+use proto::steadfast::jobs::v1::{Batch, Ended, Operation, Outcome, outcome};
+use ring::digest::{SHA256, digest};
 
 use super::class::Class;
 use super::keys;
@@ -26,11 +28,22 @@ pub(super) fn needs_receipt(kind: &Kind) -> bool {
         )
 }
 
+/// Tells an operation from one with other arguments. Empty unless its batch asks for that.
+fn fingerprint(batch: &Batch, operation: &Operation) -> Bytes {
+    let Some(kind) = operation.kind.as_ref().filter(|_| batch.compares_repeats) else {
+        return Bytes::new();
+    };
+    let mut encoded = Vec::<u8>::new();
+    kind.encode(&mut encoded);
+    Bytes::copy_from_slice(&digest(&SHA256, &encoded).as_ref()[..16])
+}
+
 impl Session {
     /// Keeps an outcome, unless it has it. Returns whether it is new. The jobs that a change has taken are found by their locks.
     ///
     /// An operation that has changed nothing needs this, too. Its repeat could otherwise undo a later one.
-    pub(super) fn remember(&mut self, operation: u64, outcome: &Outcome) -> bool {
+    pub(super) fn remember(&mut self, batch: &Batch, asked: &Operation, outcome: &Outcome) -> bool {
+        let operation = asked.number;
         if operation <= self.confirmed
             || self.receipts.iter().any(|receipt| receipt.operation == operation)
         {
@@ -43,7 +56,8 @@ impl Session {
             }
             _ => outcome.encode_to_vec(),
         };
-        self.receipts.push(Receipt { operation, outcome: outcome.into() });
+        let fingerprint = fingerprint(batch, asked);
+        self.receipts.push(Receipt { operation, outcome: outcome.into(), fingerprint });
         true
     }
 }
@@ -70,6 +84,11 @@ impl Transaction<'_> {
         else {
             return Ok(None);
         };
+        let given = fingerprint(self.batch, self.operation);
+        // An older node asks for none, and stores none.
+        if !given.is_empty() && !receipt.fingerprint.is_empty() && given != receipt.fingerprint {
+            return Err(Refusal::KeyReused.into());
+        }
         if self.is_answer_full {
             return Err(Refusal::AnswerFull.into());
         }

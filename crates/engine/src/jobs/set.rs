@@ -280,7 +280,7 @@ impl State {
                 }
             };
             if let Some(session) = session {
-                has_receipts |= session.remember(operation.number, &outcome);
+                has_receipts |= session.remember(batch, operation, &outcome);
             }
             if now < task.until && !is_replaced && is_empty(&outcome) {
                 if let (Some(Kind::Events(list)), Some(outcome::Kind::Events(found))) =

@@ -84,9 +84,32 @@ async fn of_queue(
         Err(refusal) => return refused(&refusal),
     };
     let operations = vec![Operation { queue, number: 1, is_repeat: !session.is_empty(), kind }];
-    match client.call(Batch { operations, session, ..Batch::default() }).await.pop() {
-        Some(outcome::Kind::Refusal(refusal)) => refused(&refusal),
-        outcome => json(StatusCode::OK, &outcome),
+    answer(&client, Batch { operations, session, ..Batch::default() }).await
+}
+
+/// A repeat with other arguments gets the first answer, with a warning. A refusal would make a caller whose retry only has a newer
+/// time in its data try again with a new key.
+async fn answer(client: &Client, batch: Batch) -> Response {
+    #[derive(serde::Serialize)]
+    struct Warned {
+        #[serde(flatten)]
+        outcome: Option<outcome::Kind>,
+        warning: String,
+    }
+    let repeat = (!batch.session.is_empty()).then(|| batch.clone());
+    let outcome = client.call(Batch { compares_repeats: true, ..batch }).await.pop();
+    let (warning, repeat) = match (outcome, repeat) {
+        (Some(outcome::Kind::Refusal(refusal)), Some(repeat)) if refusal.code == "key-reused" => {
+            (refusal.message, repeat)
+        }
+        (Some(outcome::Kind::Refusal(refusal)), _) => return refused(&refusal),
+        (outcome, _) => return json(StatusCode::OK, &outcome),
+    };
+    match client.call(repeat).await.pop() {
+        Some(outcome::Kind::Refusal(Refusal { code, message })) => {
+            refused(&Refusal { code, message: format!("{message}; {warning}") })
+        }
+        outcome => json(StatusCode::OK, &Warned { outcome, warning }),
     }
 }
 
