@@ -1,7 +1,8 @@
 // An app with deferred functions, scores, spans and durable endpoints: node attached_app.js PORT LOG. It appends to LOG a line of JSON for
 // each thing that it does.
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, existsSync } from 'node:fs';
 import { createServer } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { context, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import { BasicTracerProvider } from '@opentelemetry/sdk-trace-base';
@@ -57,6 +58,14 @@ const endpoints = {
     await step.run('charge', () => log('step', 'charge'));
     await step.run('ship', () => log('step', 'ship'));
     return Response.json('shipped', { status: 201 });
+  },
+  async '/held'(query) {
+    await step.run('charge', () => log('step', 'charge'));
+    await step.run('hold', async () => {
+      log('held');
+      while (!existsSync(query.get('until'))) await sleep(20);
+    });
+    return 'shipped';
   },
   async '/waits'(query) {
     await Promise.all(['a', 'b'].map((name) => step.run(name, () => log('step', name))));

@@ -1,6 +1,9 @@
 """A planned stop and a hand-over let the calls end that are under way (docs/guides/functions.md#restarts)."""
 
+from http.client import HTTPConnection
+
 import pytest
+from attached_shop import open_app
 from client import eventually
 from conftest import OwnShop
 from leases import check_no_fence
@@ -49,6 +52,20 @@ def test_a_stop_waits_for_a_step_and_begins_no_other(alone, tmp_path, connects):
     start_again(alone)
     alone.result(event)
     assert (alone.result(late), len(app.logged("held"))) == ([0], 1)
+
+
+def test_a_stop_waits_for_an_endpoint_in_sync_mode(alone, tmp_path):
+    app, release = open_app(alone), tmp_path / "release"
+    client = HTTPConnection(app.address, timeout=PATIENCE)
+    client.request("GET", f"/held?until={release}")
+    eventually(lambda: len(app.logged("held")) == 1, PATIENCE)
+    alone.server.child.terminate()
+    eventually(lambda: has_logged(alone.server, WAITING), PATIENCE)
+    release.touch()
+    assert client.getresponse().status == 200
+    start_again(alone)
+    [run] = alone.api("function-runs", onlyEndpoints="true")["runs"]
+    assert run["status"] == "FUNCTION_RUN_STATUS_COMPLETED"
 
 
 def test_a_call_with_many_steps_ends_at_its_next_checkpoint(alone):

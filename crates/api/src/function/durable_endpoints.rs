@@ -34,11 +34,14 @@ pub(crate) async fn start(
         .map_err(|why| WireError::invalid(format!("The address of the endpoint {why}.")))?;
     let (function_id, app) = (start.function_id().to_owned(), start.app().to_owned());
     let known = check_known(start.operations());
+    let goes_on = known.is_ok() && start.operations().iter().all(|operation| operation.goes_on);
+    let id = start.run_id().to_owned();
     frontend
         .node
         .shards
         .start_execution(&namespace, StartInput::EndpointRun(Box::new(start)))
         .await?;
+    frontend.node.functions.drain.note_inline(namespace.id, &id, goes_on);
     known.map(|()| own::StartEndpointRunResponse { function_id, app })
 }
 

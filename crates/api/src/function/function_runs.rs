@@ -75,6 +75,7 @@ pub(crate) async fn cancel(
     validate::length(&reason, &frontend.limits, "The reason is too long.")?;
     let reason = if reason.is_empty() { format!("by {}", metadata.principal.name) } else { reason };
     frontend.node.shards.step(&namespace, &*id, run_id(&id)?, Input::Cancel(reason)).await?;
+    frontend.node.functions.drain.note_inline(namespace.id, &id, false);
     Ok(own::CancelFunctionRunResponse {})
 }
 

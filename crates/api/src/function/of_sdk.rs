@@ -30,13 +30,19 @@ pub(crate) async fn checkpoint(
         .await
         .map_err(WireError::invalid)?;
     let known = check_known(&operations);
+    let goes_on = known.is_ok() && operations.iter().all(|operation| operation.goes_on);
     let input = match is_inline {
         true => Input::InlineCheckpoint(operations),
         // No call has the nil token.
         false => Input::Checkpoint(token.parse().unwrap_or_default(), operations),
     };
-    frontend.node.shards.step(&namespace, &*id, run_id(&id)?, input).await?;
-    let is_draining = frontend.node.functions.drain.is_draining_for(namespace.id, &id);
+    let stored = frontend.node.shards.step(&namespace, &*id, run_id(&id)?, input).await;
+    let drain = &frontend.node.functions.drain;
+    if is_inline {
+        drain.note_inline(namespace.id, &id, goes_on && stored.is_ok());
+    }
+    stored?;
+    let is_draining = drain.is_draining_for(namespace.id, &id);
     known.map(|()| own::CheckpointFunctionRunResponse { is_draining })
 }
 

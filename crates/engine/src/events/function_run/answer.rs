@@ -148,7 +148,7 @@ pub struct Operation {
     /// What the step's code has attached, or why that cannot be read.
     pub(super) metadata: Result<Vec<Update>, String>,
     /// Whether the app goes on by itself after it has reported this in a checkpoint.
-    pub(super) goes_on: bool,
+    pub goes_on: bool,
 }
 
 #[derive(Clone, Debug)]

@@ -23,6 +23,9 @@ pub struct Drain {
 struct State {
     /// By shard. `None` counts the calls that this node passes on for other nodes. No count is 0.
     calls: BTreeMap<Option<u32>, usize>,
+    /// The runs of durable endpoints in sync mode, by shard and id, each with the time of its last checkpoint. Only a stop waits for them:
+    /// after a hand-over, the next owner takes their checkpoints.
+    inline: BTreeMap<(u32, String), Instant>,
     /// The deadlines of the shards that drain for a hand-over.
     deadlines: BTreeMap<u32, Instant>,
     /// The deadline of all calls, if the node stops.
@@ -33,6 +36,17 @@ impl State {
     /// `None` unless it drains.
     fn deadline(&self, shard: Option<u32>) -> Option<Instant> {
         shard.and_then(|shard| self.deadlines.get(&shard).copied()).or(self.stop)
+    }
+
+    fn count(&self) -> usize {
+        self.calls.values().sum::<usize>() + self.inline.len()
+    }
+
+    /// An app that has died never reports the end of its request.
+    fn forget_silent(&mut self, timeout: Duration) {
+        if self.stop.is_none() {
+            self.inline.retain(|_, reported| reported.elapsed() < timeout);
+        }
     }
 
     fn is_idle(&self, shard: u32) -> bool {
@@ -76,6 +90,23 @@ impl Drain {
         may_begin.then(|| UnderWay { drain: self, shard })
     }
 
+    /// Notes whether the run of a durable endpoint goes on in sync mode, after a checkpoint or a cancel.
+    pub fn note_inline(&self, namespace: Uuid, id: &str, goes_on: bool) {
+        let key = (shard_of(slot_of(namespace, id)), id.to_owned());
+        self.state.send_if_modified(|state| {
+            let has_drained = state.stop.is_some() && state.count() == 0;
+            if !goes_on || has_drained || state.deadlines.contains_key(&key.0) {
+                return state.inline.remove(&key).is_some() && state.stop.is_some();
+            }
+            if state.inline.insert(key, Instant::now()).is_none()
+                && state.inline.len().is_power_of_two()
+            {
+                state.forget_silent(self.timeout);
+            }
+            false
+        });
+    }
+
     pub fn is_draining(&self, shard: u32) -> bool {
         self.state.borrow().deadline(Some(shard)).is_some()
     }
@@ -96,6 +127,7 @@ impl Drain {
         self.state.send_if_modified(|state| {
             let deadline = |shard| (shard, state.deadline(Some(shard)).unwrap_or(new));
             let deadlines = BTreeMap::from_iter(shards.into_iter().map(deadline));
+            state.inline.retain(|(shard, _), _| !deadlines.contains_key(shard));
             std::mem::replace(&mut state.deadlines, deadlines) != state.deadlines
         });
     }
@@ -119,7 +151,8 @@ impl Drain {
         let now = Instant::now();
         let mut left = Duration::ZERO;
         self.state.send_modify(|state| {
-            let calls = state.calls.values().sum::<usize>();
+            state.forget_silent(self.timeout);
+            let calls = state.count();
             if state.stop.is_none() && calls > 0 {
                 let timeout = self.timeout;
                 tracing::info!(calls, ?timeout, "waiting for the calls to apps that are under way");
@@ -140,8 +173,8 @@ impl Drain {
     /// After [`Self::stop`], waits until all calls have ended, or their time is over. Returns how many are left.
     pub async fn all_drained(&self) -> usize {
         let deadline = self.state.borrow().stop.unwrap_or_else(Instant::now);
-        let _ = timeout_at(deadline, self.until(|state| state.calls.is_empty())).await;
-        self.state.borrow().calls.values().sum()
+        let _ = timeout_at(deadline, self.until(|state| state.count() == 0)).await;
+        self.state.borrow().count()
     }
 
     async fn until(&self, holds: impl FnMut(&State) -> bool) {
@@ -184,6 +217,17 @@ mod tests {
         assert!((&mut drained).now_or_never().is_none());
         drop(call);
         assert_eq!((drained.await, drain.stop()), (0, Duration::ZERO));
+    }
+
+    #[tokio::test]
+    async fn a_stop_waits_for_an_endpoint_in_sync_mode_until_its_shard_leaves() {
+        let (drain, namespace) = (Drain::new(Duration::from_secs(3600)), Uuid::nil());
+        drain.note_inline(namespace, "run", true);
+        drain.stop();
+        assert_eq!(drain.all_drained().now_or_never(), None);
+        drain.drain_only([shard_of(slot_of(namespace, "run"))]);
+        drain.note_inline(namespace, "too late", true);
+        assert_eq!(drain.all_drained().now_or_never(), Some(0));
     }
 
     #[tokio::test]
