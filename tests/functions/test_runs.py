@@ -213,6 +213,21 @@ def test_a_rule_starts_a_workflow_and_signals_it(shop):
     eventually(lambda: len(signals()) == 2)
 
 
+def test_a_sender_hears_that_its_event_lacks_a_part_of_the_workflow_id(shop):
+    rule = {"event": "order", "workflowId": "'order-' + event.data.order", "workflowType": "Order", "taskQueue": "q", "signal": "news"}
+    shop.api("event-rules/orders", {"rule": rule})
+    shop.api("event-rules/careful", {"rule": {**rule, "condition": "event.data.order != null"}})
+
+    def send(data):
+        return shop.repeating(lambda: shop.request("POST", "/e/any", {"name": "order", "data": data})).json
+
+    assert "warning" not in send({"order": 7})
+    for answer in map(send, [{}, {"order": None}]):
+        assert answer["warning"].endswith(": orders")
+        [outcome] = eventually(lambda: shop.api(f"events/{answer['ids'][0]}")["event"].get("outcomes"), PATIENCE)
+        assert outcome["workflowId"] == "order-null" and "missing or null" in outcome["detail"]
+
+
 @pytest.mark.parametrize("url", ["http://ann:secret@127.0.0.1:1/api", "http://127.0.0.1:1/api?token=secret"])
 @pytest.mark.parametrize("of_app", [{}, {"url": "http://127.0.0.1:1/api"}, {"url": None}])
 def test_readers_see_no_credentials_in_the_addresses_of_an_app(shop, url, of_app):

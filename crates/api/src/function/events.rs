@@ -30,15 +30,17 @@ pub(crate) async fn send(
     Call { frontend, request, namespace, metadata }: Call<own::SendEventsRequest>,
 ) -> Result<own::SendEventsResponse, WireError> {
     let own::SendEventsRequest { json, id_seed, depth, function_id, .. } = request;
-    if !function_id.is_empty()
-        && frontend.node.functions.apps.catalogs.of(namespace.id).function(&function_id).is_none()
-    {
+    let catalog = frontend.node.functions.apps.catalogs.of(namespace.id);
+    if !function_id.is_empty() && catalog.function(&function_id).is_none() {
         return Err(WireError::not_found("No app has registered this function."));
     }
     let now = frontend.node.clock.read().wall();
     let first = FirstId::new(&id_seed, now, Uuid::new_v4().as_u128());
-    let mut events =
-        offload::JSON.run(json.len(), move || event::read(&json, &function_id, first, now)).await?;
+    let reading = offload::JSON.run(json.len(), move || {
+        let events = event::read(&json, &function_id, first, now);
+        events.map(|events| (catalog.failing_rules(&events, now), events))
+    });
+    let (failing_rules, mut events) = reading.await?;
     for event in &mut events {
         (event.sender, event.depth) = (metadata.principal.name.to_string(), depth);
     }
@@ -48,6 +50,7 @@ pub(crate) async fn send(
     let dropped_fields = dropped.into_iter().take(UNKNOWN_NAMED).cloned().collect();
     Ok(own::SendEventsResponse {
         dropped_fields,
+        failing_rules,
         unknown_fields,
         ids: ask_bus(&frontend, &namespace, Request::Send(events)).await?.ids,
     })

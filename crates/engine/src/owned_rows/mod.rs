@@ -5,13 +5,14 @@
 //! the server reads the row, and the operation begins again.
 //!
 //! - [`driver`]: what all owners do alike. [`rules`]: what each kind adds.
-//! - [`cache`]: the rows in memory. [`key`]: their keys. [`outbox`]: messages that are rows.
+//! - [`cache`]: the rows in memory. [`key`]: their keys. [`outbox`]: messages that are rows. [`order`]: their order.
 //!
 //! May use `machine` and `values`.
 
 pub(crate) mod cache;
 pub(crate) mod driver;
 pub(crate) mod key;
+mod order;
 pub(crate) mod outbox;
 pub(crate) mod rules;
 

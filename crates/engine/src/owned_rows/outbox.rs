@@ -1,4 +1,4 @@
-//! The messages of a row owner on their way. Each is a row until it is answered, so only those under way take memory.
+//! The messages of a row owner on their way. Each is a row until it is answered, so only the content of those under way takes memory.
 //!
 //! One that its receiver cannot take gives its place up. Later, a pass over the old rows sends it again, in turn with new
 //! messages. So a workflow that cannot be read holds back no message to another one.
@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use super::cache::{Missing, Rows};
 use super::key::{Key, number_at};
+use super::order::Order;
 use crate::machine::{Envelope, MessageAnswer};
 
 /// No further message is sent while so many are under way, or so many bytes. After a crash, all of them may come again, and a
@@ -30,6 +31,11 @@ pub(crate) struct Outbox {
     has_sent_new: bool,
     /// The size of each.
     under_way: BTreeMap<u64, usize>,
+    /// Whether the messages to each workflow keep their order.
+    pub(crate) keeps_order: bool,
+    order: Order,
+    /// Whether the last messages came from its lines. They take turns with the others.
+    has_sent_ready: bool,
     /// Those whose rows must be removed.
     pub(crate) answers: Vec<(u64, MessageAnswer)>,
     /// The rows that the last [`Self::send`] could not read. They may be damaged, or of a newer version.
@@ -61,6 +67,9 @@ impl Outbox {
             resend: Resend::None,
             has_sent_new: false,
             under_way,
+            keeps_order: false,
+            order: Order::default(),
+            has_sent_ready: false,
             answers,
             unreadable: Vec::new(),
             needs_reads: 0,
@@ -69,7 +78,7 @@ impl Outbox {
 
     /// Whether it knows that all messages are answered.
     pub(crate) fn is_empty(&self) -> bool {
-        !self.has_more && self.under_way.is_empty() && self.resend == Resend::None
+        !self.can_send() && self.under_way.is_empty() && self.resend == Resend::None
     }
 
     /// Whether it waits for nothing but the store.
@@ -77,8 +86,12 @@ impl Outbox {
         !self.answers.is_empty() || self.can_send()
     }
 
+    fn has_rows_to_scan(&self) -> bool {
+        self.has_more || matches!(self.resend, Resend::Pass { .. })
+    }
+
     fn can_send(&self) -> bool {
-        (self.has_more || matches!(self.resend, Resend::Pass { .. }))
+        (self.has_rows_to_scan() || !self.order.ready.is_empty())
             && self.under_way.len() < UNDER_WAY_MAX.0
             && self.under_way.values().sum::<usize>() < UNDER_WAY_MAX.1
     }
@@ -114,6 +127,7 @@ impl Outbox {
     /// The row of a message is removed.
     pub(crate) fn done(&mut self, seq: u64) {
         self.under_way.remove(&seq);
+        self.order.remove(seq);
     }
 
     /// The next messages, as far as there is room. The caller sends them when all its writes are durable. `envelope` reads a
@@ -128,6 +142,53 @@ impl Outbox {
             return Ok(Vec::new());
         }
         let room = UNDER_WAY_MAX.0 - self.under_way.len();
+        let scans = self.order.ready.is_empty() || self.has_sent_ready && self.has_rows_to_scan();
+        let found =
+            if scans { self.next_rows(rows, room, now)? } else { self.ready_rows(rows, room)? };
+        self.has_sent_ready = !scans;
+        let mut envelopes = Vec::new();
+        self.unreadable.clear();
+        for (seq, value) in found {
+            if self.under_way.contains_key(&seq) || self.order.holds_back(seq) {
+                continue;
+            }
+            let size = value.len();
+            let Some(envelope) = envelope(seq, value) else {
+                self.unreadable.push(seq);
+                self.order.remove(seq);
+                continue;
+            };
+            if !self.keeps_order || self.order.admit(&envelope) {
+                envelopes.push(envelope);
+                self.under_way.insert(seq, size);
+            }
+        }
+        Ok(envelopes)
+    }
+
+    /// The rows of messages whose turn has come. It does not wait for all of them, because they may be more than the cache holds.
+    fn ready_rows(&mut self, rows: &mut Rows, room: usize) -> Result<Vec<(u64, Bytes)>, Missing> {
+        let (mut found, mut has_missed) = (Vec::new(), false);
+        for seq in Vec::from_iter(self.order.ready.iter().copied().take(room)) {
+            match rows.get(&Self::key(seq)) {
+                Ok(Some(value)) => {
+                    self.order.ready.remove(&seq);
+                    found.push((seq, value));
+                }
+                Ok(None) => self.order.remove(seq),
+                Err(Missing) => has_missed = true,
+            }
+        }
+        if has_missed && found.is_empty() { Err(Missing) } else { Ok(found) }
+    }
+
+    /// The rows of new messages, in turn with those of a pass.
+    fn next_rows(
+        &mut self,
+        rows: &mut Rows,
+        room: usize,
+        now: i64,
+    ) -> Result<Vec<(u64, Bytes)>, Missing> {
         let mut scan = |numbers: Range<u64>| {
             let found =
                 rows.scan(Self::key(numbers.start)..Self::key(numbers.end), room)?.into_iter();
@@ -154,20 +215,6 @@ impl Outbox {
                 found
             }
         };
-        let mut envelopes = Vec::new();
-        self.unreadable.clear();
-        for (seq, value) in found {
-            if self.under_way.contains_key(&seq) {
-                continue;
-            }
-            let size = value.len();
-            if let Some(envelope) = envelope(seq, value) {
-                envelopes.push(envelope);
-                self.under_way.insert(seq, size);
-            } else {
-                self.unreadable.push(seq);
-            }
-        }
-        Ok(envelopes)
+        Ok(found)
     }
 }

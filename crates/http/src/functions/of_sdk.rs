@@ -35,24 +35,30 @@ pub(super) async fn send(client: Client, headers: HeaderMap, body: Body) -> Answ
         depth: depth.unwrap_or_default(),
         function_id: String::new(),
     });
-    let own::SendEventsResponse { ids, unknown_fields, dropped_fields } = sent.await?;
-    let mut answer = json!({ "ids": ids, "status": 200 });
-    if ids.is_empty() {
-        answer["warning"] = "The body has no event, so nothing was sent.".into();
-    }
-    if !dropped_fields.is_empty() {
-        let fields = dropped_fields.join(", ");
-        answer["warning"] =
-            format!("These unknown fields are dropped, because they are too large: {fields}")
-                .into();
-    } else if !unknown_fields.is_empty() {
-        let fields = unknown_fields.join(", ");
-        answer["warning"] = format!(
-            "These fields are kept, but functions expect their input in the field `data`: {fields}"
-        )
-        .into();
+    let sent = sent.await?;
+    let mut answer = json!({ "ids": sent.ids, "status": 200 });
+    if let Some(warning) = warning(&sent) {
+        answer["warning"] = warning.into();
     }
     json(&answer)
+}
+
+fn warning(sent: &own::SendEventsResponse) -> Option<String> {
+    if sent.ids.is_empty() {
+        return Some("The body has no event, so nothing was sent.".to_owned());
+    }
+    let lists = [
+        (&sent.failing_rules, "An event lacks a part of the workflow id of these rules"),
+        (&sent.dropped_fields, "These unknown fields are dropped, because they are too large"),
+        (
+            &sent.unknown_fields,
+            "These fields are kept, but functions expect their input in the field `data`",
+        ),
+    ];
+    let found = lists.into_iter().filter(|(names, _)| !names.is_empty());
+    let sentences =
+        Vec::from_iter(found.map(|(names, text)| format!("{text}: {}", names.join(", "))));
+    (!sentences.is_empty()).then(|| sentences.join(". "))
 }
 
 pub(super) async fn register(client: Client, body: Body) -> Answer {

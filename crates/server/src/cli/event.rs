@@ -41,7 +41,13 @@ async fn send(session: &Session<'_>, asked: &SendEvent) -> Result<(), String> {
     };
     let request =
         SendEventsRequest { namespace: session.namespace.clone(), json, ..Default::default() };
-    let SendEventsResponse { ids, dropped_fields, .. } = session.call(request).await?;
+    let SendEventsResponse { ids, dropped_fields, failing_rules, .. } =
+        session.call(request).await?;
+    if !failing_rules.is_empty() {
+        remark(&format!(
+            "An event lacks a part of the workflow id of these rules: {failing_rules:?}\n"
+        ));
+    }
     if !dropped_fields.is_empty() {
         remark(&format!(
             "These unknown fields are dropped, because they are too large: {dropped_fields:?}\n"

@@ -22,7 +22,7 @@ const SIGNALS: &str = "signals";
 
 pub(super) struct Rules {
     caller: Caller,
-    /// The marks of the events that each workflow must have got, sorted.
+    /// The marks of the events that each workflow must have got, in their order.
     sent: Mutex<BTreeMap<String, Vec<String>>>,
 }
 
@@ -83,9 +83,7 @@ impl Rules {
                 ..Default::default()
             };
             let runs = self.caller.must(&id, &list).await?.executions.len();
-            let mut received = self.received(&id).await?;
-            // A message that the bus must send again comes after later ones.
-            received.sort();
+            let received = self.received(&id).await?;
             let is_once = runs == 1 && received == marks;
             self.caller.check(
                 is_once,

@@ -149,6 +149,9 @@ impl Transaction<'_> {
         } else {
             self.post(entry);
         }
+        if self.evaluate(|work| rule.lacks_id(parsed, work)) {
+            "a part of the workflow id is missing or null".clone_into(&mut outcome.detail);
+        }
         self.note(event.time, &["rule", name], OutcomeKind::SentToWorkflow, outcome);
         Ok(())
     }

@@ -326,7 +326,8 @@ impl Rules for State {
     const KIND: Kind = Kind::EventBus;
     type Created = Change;
 
-    fn with(driver: Driver) -> Self {
+    fn with(mut driver: Driver) -> Self {
+        driver.outbox.keeps_order = true;
         let agenda = Agenda::Idle(Some(Timestamp::MIN));
         Self { driver, tasks: VecDeque::new(), agenda, answers_wait: ReadWait::default() }
     }

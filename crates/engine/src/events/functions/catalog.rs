@@ -1,12 +1,17 @@
 //! All functions, rules and limits of a namespace, and which of them an event reaches.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use proto::steadfast::api::v1::limit_rule::Subject;
 
 use super::event::is_covered;
-use super::{Function, LimitRule, Rule};
+use super::{Event, Function, LimitRule, Rule, Work};
+use crate::values::time::Timestamp;
+
+/// The search for failing rules ends after this much [`Work`], which takes about 10 milliseconds.
+const PREVIEW_WORK_MAX: usize = 8 << 20;
 
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
@@ -92,6 +97,27 @@ impl Catalog {
             .map(|(_, id)| id);
         let ids = BTreeSet::from_iter(self.by_event.get(name).into_iter().flatten().chain(wild));
         ids.into_iter().filter_map(|id| self.functions.get(id))
+    }
+
+    /// The names of the rules that match one of these events, and fail to make a whole workflow id of it. The bus only finds that after its answer.
+    pub fn failing_rules(&self, events: &[Event], now: Timestamp) -> Vec<String> {
+        let (mut names, mut spent) = (BTreeSet::new(), 0);
+        for event in events.iter().filter(|event| event.function_id.is_empty()) {
+            let parsed = LazyCell::new(|| event.parsed());
+            for rule in self.rules_for(&event.name).filter(|rule| rule.workflow_id.is_some()) {
+                if spent > PREVIEW_WORK_MAX {
+                    break;
+                }
+                let (mut work, test) = (Work::at(now), rule.condition.as_ref());
+                if rule.lacks_id(&parsed, &mut work)
+                    && test.is_none_or(|test| test.matches(&parsed, &mut work) == Ok(true))
+                {
+                    names.insert(rule.given.name.clone());
+                }
+                spent += work.amount();
+            }
+        }
+        Vec::from_iter(names)
     }
 
     /// The rules for this name, by their own names. Their conditions are not checked.

@@ -16,7 +16,7 @@ use crate::values::rejection::Rejection;
 pub struct Rule {
     pub(crate) given: EventRule,
     pub(crate) condition: Option<Expression>,
-    workflow_id: Option<Expression>,
+    pub(super) workflow_id: Option<Expression>,
     input: Option<Expression>,
 }
 
@@ -56,6 +56,11 @@ impl Rule {
             input: expression("input", &given.input)?,
             given,
         })
+    }
+
+    /// Whether an event lacks the workflow id, or a part of it.
+    pub(crate) fn lacks_id(&self, parsed: &Value, work: &mut Work) -> bool {
+        self.workflow_id.as_ref().is_some_and(|id| !id.is_whole_id(parsed, work))
     }
 
     /// The id of the workflow that gets an event, and the message to it.

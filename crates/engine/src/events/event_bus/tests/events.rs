@@ -1,5 +1,6 @@
 //! docs/guides/events.md#sending
 
+use proto::steadfast::api::v1::EventRule;
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed};
 use serde_json::{Value, json};
 
@@ -147,4 +148,32 @@ fn unknown_fields_are_kept_as_they_were_written() {
         event::read(json, "", FirstId::new("", Timestamp(0), 1), Timestamp(0)).unwrap().remove(0);
     assert_eq!(event.unknown_fields, ["Data", "payload"]);
     assert!(event.json.ends_with(br#""Data":{"n": 9007199254740993},"payload":null,"data":{}}"#));
+}
+
+#[test]
+fn the_signals_of_a_rule_keep_their_order_and_an_absent_workflow_holds_back_no_other() {
+    let signals = |id: &str, count: u32| Vec::from_iter((0..count).map(|n| format!("{id}({n})")));
+    story(&json!([]), |world| {
+        world.set_rule(EventRule {
+            name: "rule".to_owned(),
+            event: "news".to_owned(),
+            signal: "news".to_owned(),
+            workflow_id: "event.data.key".to_owned(),
+            input: "event.data.n".to_owned(),
+            ..EventRule::default()
+        });
+        world.absent.insert("x".to_owned());
+        for key in ["x", "y"] {
+            let events = (0..20).map(|n| json!({"name": "news", "data": {"n": n, "key": key}}));
+            world.send_all(&Value::from_iter(events));
+        }
+        assert_eq!(std::mem::take(&mut world.log), signals("y", 20));
+        world.crash_until(5);
+        world.until(10);
+        world.absent.clear();
+        world.send("news", 20, "x");
+        world.until(3 * DAY);
+        assert_eq!(world.log, signals("x", 21));
+        world.is_clean();
+    });
 }

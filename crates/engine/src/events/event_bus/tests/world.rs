@@ -19,7 +19,9 @@ use crate::events::function_run::answer::Answer;
 use crate::events::function_run::endpoint::EndpointStart;
 use crate::events::function_run::{self, Input};
 use crate::events::functions::event::FirstId;
-use crate::events::functions::{BUS_ID, Catalog, Event, LimitRule, event, id_bits, read_functions};
+use crate::events::functions::{
+    BUS_ID, Catalog, Event, LimitRule, Rule, event, id_bits, read_functions,
+};
 use crate::machine::{
     Effect, Envelope, ExecutionState as _, FunctionCall, Journaled as _, Message, MessageAnswer,
     Reply, handle, load,
@@ -74,6 +76,8 @@ pub(super) struct World {
     pub(super) calls: Vec<Call>,
     /// The ids of the workflows that want their permits. The log gets `id(ticket) at seconds` for the first grant of each ticket.
     pub(super) holders: BTreeSet<String>,
+    /// The ids of the workflows whose node is away. For the others, the log gets `id(input)` for each new signal.
+    pub(super) absent: BTreeSet<String>,
     /// While the app is down: the calls that wait for it.
     outage: Option<Vec<Pending>>,
     pub(super) random: Random,
@@ -116,6 +120,7 @@ impl World {
             responses: BTreeMap::new(),
             calls: Vec::new(),
             holders: BTreeSet::new(),
+            absent: BTreeSet::new(),
             outage: None,
             random: Random(seed),
             is_stormy: seed > 0,
@@ -146,6 +151,10 @@ impl World {
     pub(super) fn set_limits(&mut self, rules: impl IntoIterator<Item = api::LimitRule>) {
         let rules = rules.into_iter().map(|rule| Arc::new(LimitRule::new(rule).unwrap()));
         self.catalog = Arc::new(self.catalog.with_limits(rules));
+    }
+
+    pub(super) fn set_rule(&mut self, rule: api::EventRule) {
+        self.catalog = Arc::new(self.catalog.with_rules([Arc::new(Rule::new(rule).unwrap())]));
     }
 
     /// As the shard does, it wakes the bus.
@@ -357,6 +366,17 @@ impl World {
                         .any(|old| old.starts_with(&format!("{id}({})", grant.ticket))))
                     .then_some(entry),
                 );
+                MessageAnswer::Taken(())
+            }
+            Message::SignalWorkflow(_) if self.absent.contains(&id) => {
+                return self.bus.message_failed(seq, self.time);
+            }
+            Message::SignalWorkflow(signal) => {
+                let input = &signal.input.as_ref().unwrap().payloads[0].data;
+                let entry = format!("{id}({})", String::from_utf8_lossy(input));
+                if !self.log.contains(&entry) {
+                    self.log.push(entry);
+                }
                 MessageAnswer::Taken(())
             }
             Message::PermitGranted(_) => MessageAnswer::NotFound(()),

@@ -176,7 +176,7 @@ impl<'e> Evaluation<'e> {
             return Ok(Value::Bool(false));
         }
         function.call(&operands, self.mode, self.work).or_else(|failure| {
-            match operation.substitute().filter(|_| self.mode != Mode::Strict) {
+            match operation.substitute().filter(|_| !self.mode.is_strict()) {
                 Some(substitute) => self.pass_over(failure).map(|()| substitute),
                 None => Err(failure),
             }
@@ -184,11 +184,15 @@ impl<'e> Evaluation<'e> {
     }
 
     fn operand(&mut self, operation: Operation, node: &Node) -> Outcome {
-        let is_strict = self.mode == Mode::Strict && !operation.is_test();
+        let is_strict = self.mode.is_strict() && !operation.is_test();
+        let is_sum = operation == Operation::Calculate(Arithmetic::Add);
         match self.value(node) {
+            Ok(Value::Missing | Value::Null) if is_sum && self.mode == Mode::WholeId => {
+                Err(Failure::Undefined("a part of the id is missing or null".to_owned()))
+            }
             outcome if is_strict => outcome.map(Value::or_null),
             // A sum without its failed part would be a key that many events share.
-            outcome if operation == Operation::Calculate(Arithmetic::Add) => outcome,
+            outcome if is_sum => outcome,
             outcome => outcome.or_else(|failure| self.pass_over(failure).map(|()| Value::Missing)),
         }
     }

@@ -38,6 +38,14 @@ pub(super) enum Mode {
     Wait,
     /// It fails, and `+` joins a missing field as `null`. With a substitute in its id, one workflow would get the events of many.
     Strict,
+    /// As [`Self::Strict`], but `+` fails for `null`, too.
+    WholeId,
+}
+
+impl Mode {
+    pub(super) fn is_strict(self) -> bool {
+        matches!(self, Self::Strict | Self::WholeId)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -304,7 +312,7 @@ fn of_one(operation: Operation, operand: &Value, mode: Mode, now: Time) -> Optio
         (Operation::ParseJson, Text(text)) => {
             serde_json::from_str(text).ok().filter(Json::is_object).as_ref().map(Value::from_json)
         }
-        (_, Null) if mode != Mode::Strict && operation.substitute().is_some() => {
+        (_, Null) if !mode.is_strict() && operation.substitute().is_some() => {
             operation.substitute()
         }
         (Operation::Convert(target), _) => convert(target, operand),
@@ -392,7 +400,7 @@ fn convert(target: Target, value: &Value) -> Option<Value> {
 
 /// Inngest replaces each character by one character, so `İ` becomes `i`. The ids of workflows follow Unicode's full rules.
 fn lowercase(text: &str, mode: Mode) -> String {
-    if mode == Mode::Strict || text.is_ascii() {
+    if mode.is_strict() || text.is_ascii() {
         return text.to_lowercase();
     }
     text.chars().filter_map(|letter| letter.to_lowercase().next()).collect()
@@ -400,7 +408,7 @@ fn lowercase(text: &str, mode: Mode) -> String {
 
 /// As [`lowercase`]: on Inngest, `ß` stays.
 fn uppercase(text: &str, mode: Mode) -> String {
-    if mode == Mode::Strict || text.is_ascii() {
+    if mode.is_strict() || text.is_ascii() {
         return text.to_uppercase();
     }
     let single = |letter: char| Some(letter.to_uppercase()).filter(|it| it.len() == 1)?.next();

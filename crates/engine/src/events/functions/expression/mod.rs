@@ -128,6 +128,12 @@ impl Expression {
         }
     }
 
+    /// Whether [`Self::id`] has a value, of which no part is missing or `null`.
+    pub(crate) fn is_whole_id(&self, event: &Json, work: &mut Work) -> bool {
+        let value = self.of_event(event, Mode::WholeId, work);
+        value.is_ok_and(|value| !matches!(value, Value::Missing | Value::Null))
+    }
+
     /// `None` if it reads too much.
     pub(crate) fn known(&self, event: &Json, work: &mut Work) -> Option<Known> {
         let mut known = Known::new();

@@ -114,10 +114,13 @@ fn the_id_of_a_workflow_gets_no_substitutes() {
         ("'order-' + string(event.data.none)", ""),
         ("'order-' + lowercase(event.data.none)", ""),
         ("event.data.none + '-' + event.data.user", "null-Ada"),
+        ("'order-' + (event.data.none || 'other')", "order-other"),
         ("event.data.none < 3 ? 'low' : 'high'", "low"),
         ("uppercase('ß')", "SS"),
     ] {
         assert_eq!(compile(text).id(&event(), &mut Work::default()), expected, "{text}");
+        let is_whole = !["", "null-Ada"].contains(&expected);
+        assert_eq!(compile(text).is_whole_id(&event(), &mut Work::default()), is_whole, "{text}");
     }
 }
 
