@@ -17,6 +17,8 @@ use crate::trace;
 
 /// No name is looked up: there is only one app.
 pub(crate) const APP_URL: &str = "http://app.invalid/";
+/// The id and the path of a function whose runs are all canceled before their first call.
+pub(crate) const WITHDRAWN: &str = "withdrawn";
 
 /// What answers the calls, once it exists.
 pub(crate) type App = Shared<Option<Arc<Scenarios>>>;
@@ -43,6 +45,9 @@ impl AppTransport for AppPort {
     ) -> BoxFuture<'static, Result<Response<Collected<Bytes>>, TransportError>> {
         if *self.is_replaced.lock() {
             trace::problem("the old site calls the app after the take-over");
+        }
+        if request.uri().path().ends_with(WITHDRAWN) {
+            trace::problem("the server runs a request that was withdrawn during a pause");
         }
         let app = self.app.lock().clone();
         let serve = async move {

@@ -91,6 +91,8 @@ mod nightly {
             "events that flow control has dropped",
             "canceled runs",
             "singletons",
+            "pauses of functions",
+            "pauses that outlast the retention",
             "throttles",
             "workflows that rules have started",
             "workflows under limit rules",

@@ -12,8 +12,8 @@ use proto::temporal::api::workflowservice::v1::*;
 use tokio::task::JoinSet;
 use tonic::Code;
 
-use super::create;
 use super::sdk::{Sdk, unexpected};
+use super::{create, long_pause};
 use crate::cluster::Cluster;
 use crate::database::{ARCHIVED, BRIEF, RETENTION};
 use crate::scheduler::{self, Millis, sleep, timeout};
@@ -50,6 +50,13 @@ impl Aging {
         }
         // A node doubts the time before its first start, and keeps what has closed then for an hour.
         sleep(2 * scheduler::clock_offset_max()).await;
+        // Its run would expire during the checks of a cold store.
+        if self.cluster.cold_store.is_none() {
+            let sdk = self.client(BRIEF);
+            clients.spawn(async move {
+                long_pause::play(&sdk).await;
+            });
+        }
         for number in (0_u64..).take_while(|_| scheduler::now() < until) {
             let ((namespace, prefix), aging) = (chance::one_of(&kinds), Arc::clone(&self));
             clients.spawn(async move {

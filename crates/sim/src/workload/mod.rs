@@ -3,7 +3,7 @@
 //! - [`sdk`]: calls. [`worker`]: tasks. [`plan`]: the code of the workflows.
 //! - [`shared_ids`]: requests that compete for a few workflow ids. [`probes`]: starts that show what a take-over loses.
 //! - [`ledger`]: what all of them have heard. [`verify`] compares it with the histories.
-//! - [`aging`]: runs that expire. [`cold_runs`]: the operator of a cold store, and its checks.
+//! - [`aging`]: runs that expire. [`long_pause`]: events that must not. [`cold_runs`]: the operator of a cold store, and its checks.
 //! - [`accounts`], [`caching_worker`]: the workflows and workers of seeds with failovers.
 
 mod accounts;
@@ -11,6 +11,7 @@ mod aging;
 mod caching_worker;
 mod cold_runs;
 mod ledger;
+mod long_pause;
 mod plan;
 mod probes;
 mod sdk;
