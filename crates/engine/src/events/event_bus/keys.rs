@@ -77,7 +77,7 @@ pub(super) enum Table {
     Gates = 14,
     /// By gate, rank and place: the key of a claim.
     Lines = 15,
-    /// By digest: a `Window`.
+    /// By digest: a `Window`. For the run of a singleton that was not late, by the digest and the end of the window.
     Windows = 16,
     /// By digest: `Held`.
     Held = 17,

@@ -11,7 +11,7 @@ use crate::machine::{Message, MessageAnswer};
 use crate::owned_rows::outbox::Outbox;
 use crate::values::formats::event_bus::{OutboxEntry, Run, Wait};
 use crate::values::formats::functions::request::Kind;
-use crate::values::formats::functions::{Requests, news};
+use crate::values::formats::functions::{Requests, Superseded, news};
 use crate::values::formats::permits::PermitRequest;
 
 #[derive(Clone, Debug)]
@@ -134,7 +134,7 @@ impl Transaction<'_> {
         match requests[part].kind.clone() {
             Some(Kind::Wait(mut wait)) => {
                 wait.since = self.since_by_own_clock(&wait).max(since);
-                let cancels = wait.cancels.then(|| wait.step_id.clone());
+                let (cancels, step_id) = (wait.cancels, wait.step_id.clone());
                 let looked = self.begin_wait(Wait {
                     run_id: run_id.clone(),
                     function_id: run.function_id.clone(),
@@ -143,8 +143,11 @@ impl Transaction<'_> {
                 if looked.is_some() {
                     return Ok(looked);
                 }
-                if let Some(step_id) = cancels {
+                if cancels {
                     run.is_canceled |= !self.has_wait(run_id, &step_id)?;
+                } else if run.cancels_itself && self.has_wait(run_id, &step_id)? {
+                    let unmet = Superseded { nominal_cancel: 0, unmet_waits: vec![step_id] };
+                    self.tell(run_id, news::Kind::Superseded(unmet));
                 }
             }
             Some(Kind::EndWait(step_id)) => self.end_wait(run_id, &step_id)?,

@@ -138,6 +138,7 @@ impl Transaction<'_> {
             nominal_cancel,
         };
         let run = Run {
+            is_rerun: !start.rerun_of.is_empty(),
             function_id: function.id.clone(),
             start_message: self.post(entry(&run_id, Message::StartFunctionRun(Box::new(start)))),
             gates,

@@ -16,10 +16,30 @@ use super::transaction::{Decided, Transaction, later};
 use crate::events::functions::{Event, Function};
 use crate::owned_rows::key::with_prefix;
 use crate::values::formats::event_bus::{PendingRun, Run};
-use crate::values::formats::functions::{Cancel, Start, news};
+use crate::values::formats::functions::{Cancel, Start, Superseded, news};
 
 /// A late run may be open only because it waits for a permit. So the line skips no event for an open run until this much later.
 const SKIP_DELAY: Duration = Duration::from_secs(24 * 3600);
+
+/// A run that is late by less counts as on time. Each run from a line is a little late, so a busy key would otherwise never leave it.
+const LATENESS_MIN: Duration = Duration::from_secs(1);
+
+impl Run {
+    /// Whether it may still have work to do that it would have done by now without the pause.
+    fn lags(&self) -> bool {
+        self.cancels_itself || self.lateness >= later(0, LATENESS_MIN)
+    }
+
+    fn is_rerun_after(&self, time: i64) -> bool {
+        self.is_rerun && self.nominal_start > time
+    }
+}
+
+/// Late runs end in the order of their line, so only the window of the last one matters. Other runs, such as reruns, can overtake the
+/// line, so each has a row of its own.
+fn timely_window(row: &[u8], ends: i64) -> Bytes {
+    Bytes::from([&in_table(Table::Windows, row)[..], &ends.to_be_bytes()].concat())
+}
 
 /// A singleton has the same digest in the tables of holders, lines and windows.
 fn in_table(table: Table, row: &[u8]) -> Bytes {
@@ -74,7 +94,7 @@ impl Transaction<'_> {
         self.start_pending(function, PendingRun { nominal_start, ..pending }, 0, parsed)
     }
 
-    /// The new run of a paused singleton cancels the open one now, as without the pause. A run without a key gets a line of its own.
+    /// A run without a key gets a line of its own.
     fn wait_for_resume(
         &mut self,
         function: &Function,
@@ -84,11 +104,26 @@ impl Transaction<'_> {
         let Some(event) = pending.events.first() else { return Ok(()) };
         let own_row = || Table::Singletons.row(keys::digest(&[&function.id, "no key", &event.id]));
         let row = row.unwrap_or_else(own_row);
-        if self.holder(&row)?.is_some_and(|holder| !holder.cancels_itself) {
-            let reason = format!("the event {} has taken its place as a singleton", event.id);
-            self.cancel_holder(function, &row, event, reason)?;
-        }
         self.join_singleton_line(function, &row, pending, IS_PAUSED)
+    }
+
+    /// An event that joins a line cancels the open run as without the pause: at once, or when a late run has had its time.
+    fn supersede_holder(&mut self, function: &Function, row: &Bytes, event: &Event) -> Decided {
+        let Some((run_id, run)) = self.get::<String>(row)?.zip(self.holder(row)?) else {
+            return Ok(());
+        };
+        if run.cancels_itself || run.is_rerun_after(self.moment) {
+            return Ok(());
+        }
+        if !run.lags() {
+            let reason = format!("the event {} has taken its place as a singleton", event.id);
+            return self.cancel_holder(function, row, event, reason);
+        }
+        let superseded =
+            Superseded { nominal_cancel: self.moment, unmet_waits: self.waits_of(&run_id)? };
+        self.tell(&run_id, news::Kind::Superseded(superseded));
+        self.put(Table::Runs.row(&run_id), &Run { cancels_itself: true, ..run });
+        Ok(())
     }
 
     fn cancel_holder(
@@ -109,7 +144,11 @@ impl Transaction<'_> {
         let is_late = self.resumed.is_some();
         // A rerun can begin during a pause, after the events that wait.
         let may_miss = |run: Run| run.lateness > 0 || is_late && run.nominal_start > self.moment;
-        let is_undecided = if skips(function) { holder?.is_some_and(may_miss) } else { is_late };
+        let is_undecided = if skips(function) {
+            holder?.is_some_and(may_miss)
+        } else {
+            is_late || holder?.is_some_and(|run| run.lags())
+        };
         let line = in_table(Table::SingletonLines, row);
         Ok(is_undecided || is_behind? && self.first_in(&line)?.is_some())
     }
@@ -124,6 +163,9 @@ impl Transaction<'_> {
         pending.function_id.clone_from(&function.id);
         pending.nominal_start = self.moment;
         let (line, cancels) = (in_table(Table::SingletonLines, row), !skips(function));
+        if let Some(event) = pending.events.first().filter(|_| cancels) {
+            self.supersede_holder(function, row, event)?;
+        }
         // Such a singleton starts each run, so a duplicate must not join the line and cancel it.
         if cancels && std::mem::take(&mut pending.counts_id) {
             for event in &pending.events {
@@ -182,7 +224,7 @@ impl Transaction<'_> {
             self.put_off(&function.id, END_OF_BACKLOG + first.nominal_start, line);
             return Ok(false);
         }
-        Ok(holder.is_none_or(|holder| !holder.cancels_itself))
+        Ok(holder.is_none_or(|run| !run.cancels_itself && !run.is_rerun_after(first.nominal_start)))
     }
 
     fn start_pending(
@@ -211,7 +253,8 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Makes a new run the holder of a singleton. Returns false if the singleton skips its events instead.
+    /// Makes a new run the holder of a singleton. Returns false if the singleton skips its events instead, or if a rerun would
+    /// cut a late run short.
     pub(super) fn take_singleton(
         &mut self,
         function: &Function,
@@ -226,6 +269,9 @@ impl Transaction<'_> {
             for event in &start.events {
                 self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
             }
+            return Ok(false);
+        }
+        if !start.rerun_of.is_empty() && self.holder(row)?.is_some_and(|run| run.lags()) {
             return Ok(false);
         }
         if let Some(event) = start.events.first().filter(|_| holder.is_some()) {
@@ -245,10 +291,23 @@ impl Transaction<'_> {
         if let Some(other) = holder {
             return Ok(Some(format!("singleton: the run {other} has not ended")));
         }
-        let window = in_table(Table::Windows, row);
-        let was_open = nominal_start > 0 && self.window_at(&window, nominal_start)?.is_some();
+        let was_open = nominal_start > 0 && self.was_held_at(row, nominal_start)?;
         Ok(was_open
             .then(|| "singleton: without the pause, it would have met an open run".to_owned()))
+    }
+
+    /// Whether a run that has ended was open at this nominal time.
+    fn was_held_at(&mut self, row: &Bytes, time: i64) -> Decided<bool> {
+        let late = self.window_at(&in_table(Table::Windows, row), time);
+        let timely = match self
+            .rows
+            .scan(timely_window(row, time)..timely_window(row, i64::MAX), 1)?
+            .pop()
+        {
+            Some((key, _)) => self.window_at(&key, time)?,
+            None => None,
+        };
+        Ok(late?.or(timely).is_some())
     }
 
     /// A run has closed. `nominal_end` is 0 unless it was late.
@@ -260,7 +319,7 @@ impl Transaction<'_> {
     ) -> Decided {
         let row = std::mem::take(&mut run.singleton);
         if run.cancels_itself && !row.is_empty() {
-            // Its line waits for it, also if a rerun has taken its place.
+            // Its line waits for it, also if another run has taken its place.
             self.set_timer(self.time(), &in_table(Table::SingletonLines, &row));
         }
         if row.is_empty() || self.get::<String>(&row)?.is_none_or(|holder| holder != run_id) {
@@ -268,7 +327,10 @@ impl Transaction<'_> {
         }
         if self.is_behind(&run.function_id)? {
             let ends = if nominal_end > 0 { nominal_end } else { self.time() - run.lateness };
-            let window = in_table(Table::Windows, &row);
+            let window = match run.lateness {
+                0 => timely_window(&row, ends),
+                _ => in_table(Table::Windows, &row),
+            };
             self.open_window(window, &run.function_id, run.nominal_start, ends);
             self.set_timer(self.time(), &in_table(Table::SingletonLines, &row));
         }

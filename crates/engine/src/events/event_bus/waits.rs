@@ -241,6 +241,14 @@ impl Transaction<'_> {
         Ok(self.rows.get(&own_key(run_id, step_id))?.is_some())
     }
 
+    /// The step ids of the first waits that a run has here.
+    pub(super) fn waits_of(&mut self, run_id: &str) -> Decided<Vec<String>> {
+        let rows = self.rows.scan(Table::WaitsOfRuns.key().text(run_id).range(), 4 * PAGE)?;
+        let keys: Vec<Bytes> = self.get_all(rows.into_iter().map(|(key, _)| key))?;
+        let waits: Vec<StoredWait> = self.get_all(keys)?;
+        Ok(waits.into_iter().map(|stored| stored.wait.step_id).collect())
+    }
+
     /// The run no longer wants a wait.
     pub(super) fn end_wait(&mut self, run_id: &str, step_id: &str) -> Decided {
         if let Some(key) = self.get::<Bytes>(&own_key(run_id, step_id))?

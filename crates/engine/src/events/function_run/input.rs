@@ -6,7 +6,7 @@ use uuid::Uuid;
 use super::annotations::Annotations;
 use super::answer::{Answer, Operation};
 use super::state::{ChangeKind, State, Step};
-use super::{annotations, calls, close, listed, steps, stream};
+use super::{annotations, calls, close, lateness, listed, steps, stream};
 use crate::events::functions::{Expression, Variables, Work};
 use crate::machine::{ExecutionState as _, Machine, MessageAnswer, Reply};
 use crate::values::formats::function_run::StreamPart;
@@ -102,6 +102,7 @@ fn hear(step: &mut Step<'_>, news: News) {
     match news.kind {
         Some(news::Kind::Resume(resume)) => steps::resume(step, resume),
         Some(news::Kind::Grant(claim)) => calls::granted(step, claim),
+        Some(news::Kind::Superseded(news)) => lateness::supersede(step, news),
         Some(news::Kind::Report(report)) => listed::hear(step, report),
         Some(news::Kind::Cancel(Cancel { reason, condition })) => {
             let event = || step.state.start().events.first().map(Event::parsed).unwrap_or_default();

@@ -3,15 +3,25 @@
 
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
 
-use super::state::State;
+use super::state::{ChangeKind, State, Step};
 use crate::events::functions::when::When;
 use crate::values::formats::function_run::FunctionStep;
+use crate::values::formats::functions::Superseded;
 use crate::values::time::Timestamp;
 
 /// The time of the event that has ended a step.
 fn awaited_event(step: &FunctionStep) -> Option<i64> {
     let ended = step.ended.as_ref().filter(|_| step.kind() == StepKind::WaitForEvent)?;
     (!ended.source_id.is_empty()).then_some(ended.time)
+}
+
+pub(super) fn supersede(step: &mut Step<'_>, mut news: Superseded) {
+    let state = &*step.state;
+    news.unmet_waits
+        .retain(|id| state.open_step(id).is_some() && !state.stored.unmet_waits.contains(id));
+    if news.nominal_cancel > state.start().nominal_cancel || !news.unmet_waits.is_empty() {
+        step.change(ChangeKind::Superseded(news));
+    }
 }
 
 impl State {
@@ -74,9 +84,12 @@ impl State {
             return Some(Timestamp(nominal));
         }
         let due = nominal + self.lateness_since(self.started()?.0);
-        // If it would only sleep until then, it ends at once. So its successors catch up.
-        let sleeps = |step: &FunctionStep| step.kind() == StepKind::Sleep && step.due > due;
-        let is_idle = self.stored.calls.is_empty() && self.open_steps().all(sleeps);
+        // If it would only sleep or wait until then, it ends at once. So its successors catch up.
+        let lasts = |step: &FunctionStep| match step.kind() {
+            StepKind::Sleep => step.due > due || step.date > nominal,
+            _ => self.stored.unmet_waits.contains(&step.id) && !(1..=due).contains(&step.due),
+        };
+        let is_idle = self.stored.calls.is_empty() && self.open_steps().all(lasts);
         Some(Timestamp(if is_idle { nominal } else { due }))
     }
 }

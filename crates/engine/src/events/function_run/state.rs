@@ -213,6 +213,11 @@ impl Journaled for State {
             ChangeKind::Reported(report) => {
                 drop(stored.reports.insert(report.to.step_id.clone(), *report))
             }
+            ChangeKind::Superseded(news) => {
+                let start = &mut stored.created.start;
+                start.nominal_cancel = start.nominal_cancel.max(news.nominal_cancel);
+                stored.unmet_waits.extend(news.unmet_waits);
+            }
             ChangeKind::Warning(warning) => stored.warnings.push(warning),
             ChangeKind::RequestEnded(has_ended) => stored.has_request_ended = has_ended,
             ChangeKind::Streamed(part) => {

@@ -185,6 +185,12 @@ fn singleton(mode: &str) -> Value {
     json!({"id": "f", "singleton": {"mode": mode, "key": "event.data.key"}, "program": [{"id": "a", "takes": 5}]})
 }
 
+/// Returns whether the rerun has started.
+fn rerun_first(world: &mut World) -> bool {
+    let rerun = Rerun::new(world.runs("f").remove(0), "", String::new()).unwrap();
+    !world.ask(Request::Rerun(Box::new(rerun))).ids.is_empty()
+}
+
 /// Pauses the function, and sends events 10 seconds apart.
 fn backlog_of(world: &mut World, keys: &[&str]) {
     pause(world);
@@ -217,8 +223,7 @@ fn the_line_of_a_singleton_waits_for_a_second_pause_and_for_a_rerun() {
         pause(world);
         world.until(200);
         world.crash_until(200);
-        let rerun = Rerun::new(world.runs("f").remove(0), "", String::new()).unwrap();
-        world.ask(Request::Rerun(Box::new(rerun)));
+        assert!(rerun_first(world));
         resume(world);
         world.until(40 * DAY);
         world.has_run(&["a(0) at 100", "a(0) at 200", "a(1) at 205"]);
@@ -252,6 +257,90 @@ fn the_keys_of_a_singleton_start_in_the_order_of_their_events() {
         world.until(200);
         assert_eq!(world.log, Vec::from_iter((0..8).map(|n| format!("a({n}) at {}", 100 + 5 * n))));
     });
+}
+
+#[test]
+fn neither_a_new_event_nor_a_rerun_cancels_a_late_run_that_would_have_ended() {
+    for pauses_again in [false, true] {
+        story(&singleton("cancel"), |world| {
+            backlog_of(world, &["x"]);
+            resume(world);
+            world.until(102);
+            assert!(!rerun_first(world));
+            if pauses_again {
+                pause(world);
+            }
+            world.send("f", 1, "x");
+            resume(world);
+            world.until(5 * DAY);
+            world.has_run(&["a(0) at 100", "a(1) at 105"]);
+            assert_eq!(world.statuses("f"), [Completed; 2]);
+            world.is_clean();
+        });
+    }
+}
+
+#[test]
+fn a_new_event_does_not_wait_for_a_late_run_that_would_only_have_waited() {
+    let mut function = singleton("cancel");
+    function["program"] =
+        json!([{"id": "a", "takes": 5}, {"id": "w", "op": "WaitForEvent", "name": "reply"}]);
+    for (sent, next) in [(102, "a(1) at 105"), (110, "a(1) at 110")] {
+        story(&function, |world| {
+            backlog_of(world, &["x"]);
+            resume(world);
+            world.until(sent);
+            world.send("f", 1, "x");
+            world.until(DAY);
+            world.has_run(&["a(0) at 100", next]);
+            assert_eq!(world.statuses("f"), [Canceled, Running]);
+        });
+    }
+}
+
+#[test]
+fn each_run_during_a_pause_skips_the_events_of_its_own_time() {
+    story(&singleton("skip"), |world| {
+        world.send("f", 0, "x");
+        pause(world);
+        for second in [2_u32, 10, 20, 22, 30, 40, 42] {
+            world.until(second.into());
+            match second {
+                20 | 40 => assert!(rerun_first(world)),
+                _ => world.send("f", second, "x"),
+            }
+        }
+        world.until(100);
+        resume(world);
+        world.until(40 * DAY);
+        world.has_run(&["a(0) at 0", "a(0) at 20", "a(0) at 40", "a(10) at 100", "a(30) at 105"]);
+        world.is_clean();
+    });
+}
+
+#[test]
+fn only_an_event_after_a_rerun_cancels_it() {
+    for has_later_event in [false, true] {
+        story(&singleton("cancel"), |world| {
+            world.send("f", 0, "x");
+            pause(world);
+            world.until(10);
+            world.send("f", 1, "x");
+            world.until(100);
+            assert!(rerun_first(world));
+            resume(world);
+            world.until(102);
+            if has_later_event {
+                world.send("f", 2, "x");
+            }
+            world.until(40 * DAY);
+            for run in world.runs("f") {
+                let is_canceled = has_later_event && !run.rerun_of.is_empty();
+                assert_eq!(run.status(), if is_canceled { Canceled } else { Completed });
+            }
+            world.is_clean();
+        });
+    }
 }
 
 /// The events of the runs that have completed, with the events that their waits have got.
