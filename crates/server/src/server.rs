@@ -354,7 +354,7 @@ impl Server {
             if let calls @ 1.. = node.functions.drain.all_drained().await {
                 tracing::warn!(
                     calls,
-                    "calls to apps have not ended within functions.drainTimeout; their steps will run again"
+                    "calls to apps or requests of endpoints have not ended within functions.drainTimeout; their steps will run again"
                 );
             }
             stopping.send_replace(true);

@@ -13,6 +13,9 @@ use crate::shard::{shard_of, slot_of};
 /// The default of `functions.drainTimeout`.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// A stop also waits for requests in sync mode that begin so soon after it. Steady traffic would otherwise hold it until its deadline.
+const INLINE_GRACE: Duration = Duration::from_secs(5);
+
 /// Counts the calls of each shard. A shard that drains begins no new ones.
 pub struct Drain {
     timeout: Duration,
@@ -97,6 +100,9 @@ impl Drain {
             let has_drained = state.stop.is_some() && state.count() == 0;
             if !goes_on || has_drained || state.deadlines.contains_key(&key.0) {
                 return state.inline.remove(&key).is_some() && state.stop.is_some();
+            }
+            if state.stop.is_some_and(|end| Instant::now() + self.timeout > end + INLINE_GRACE) {
+                return false;
             }
             if state.inline.insert(key, Instant::now()).is_none()
                 && state.inline.len().is_power_of_two()
@@ -227,6 +233,17 @@ mod tests {
         assert_eq!(drain.all_drained().now_or_never(), None);
         drain.drain_only([shard_of(slot_of(namespace, "run"))]);
         drain.note_inline(namespace, "too late", true);
+        assert_eq!(drain.all_drained().now_or_never(), Some(0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn overlapping_requests_do_not_hold_a_stop() {
+        let (drain, namespace) = (Drain::new(Duration::from_secs(3600)), Uuid::nil());
+        drain.note_inline(namespace, "early", true);
+        drain.stop();
+        tokio::time::advance(INLINE_GRACE * 2).await;
+        drain.note_inline(namespace, "late", true);
+        drain.note_inline(namespace, "early", false);
         assert_eq!(drain.all_drained().now_or_never(), Some(0));
     }
 
