@@ -178,6 +178,7 @@ pub(super) struct Load {
     workers: JoinSet<()>,
     clients: JoinSet<()>,
     scenarios: Arc<Scenarios>,
+    began: Instant,
 }
 
 pub(super) async fn start_load(context: &Arc<Context>, options: &Options) -> Result<Load, Error> {
@@ -198,7 +199,7 @@ pub(super) async fn start_load(context: &Arc<Context>, options: &Options) -> Res
     let subjects =
         if options.power_failures == Some(Syncs::Ignored) { &[][..] } else { &Subject::ALL };
     let scenarios = scenarios::start(context, subjects, &mut clients, &mut workers).await?;
-    Ok(Load { workers, clients, scenarios })
+    Ok(Load { workers, clients, scenarios, began: Instant::now() })
 }
 
 /// Waits until all workflows have ended, and compares them with what was acknowledged.
@@ -222,8 +223,10 @@ pub(super) async fn end_load(
         context.ledger.finding(format!("the scenario {mark} does not end"));
     }
     drop(load.workers);
-    if tokio::time::timeout(PATIENCE, load.scenarios.verify()).await.is_err() {
-        return Err(Error::Late(String::from("the data of the scenarios")));
+    // A longer run has more data to read.
+    let timeout = PATIENCE.max(load.began.elapsed());
+    if tokio::time::timeout(timeout, load.scenarios.verify()).await.is_err() {
+        context.ledger.finding(String::from("the data of the scenarios cannot be read in time"));
     }
     verify::histories(context).await?;
     workloads::verify(context).await

@@ -85,18 +85,27 @@ impl Streams {
 
     pub(super) async fn verify(&self) -> Option<()> {
         let ended = lock(&self.ended).clone();
-        for (stream, entries) in ended {
-            let (holds, problem) = match entries {
-                Some(entries) => (stream.follow().await? == entries, "its entries have changed"),
-                None => (!stream.exists().await?, "it is back after its deletion"),
-            };
-            self.caller.check(holds, &stream.mark, problem);
+        // Readers fall behind on purpose, so one at a time would mostly sleep.
+        for group in ended.chunks(32) {
+            let checks = group.iter().map(|(stream, entries)| stream.verify(entries.as_deref()));
+            let outcomes = join_all(Vec::from_iter(checks)).await;
+            outcomes.into_iter().collect::<Option<()>>()?;
         }
         Some(())
     }
 }
 
 impl Stream {
+    /// A deleted stream has no `entries`.
+    async fn verify(&self, entries: Option<&[StreamEntry]>) -> Option<()> {
+        let (holds, problem) = match entries {
+            Some(entries) => (self.follow().await? == entries, "its entries have changed"),
+            None => (!self.exists().await?, "it is back after its deletion"),
+        };
+        self.caller.check(holds, &self.mark, problem);
+        Some(())
+    }
+
     async fn create(&self) -> Option<()> {
         let request = CreateStreamRequest {
             namespace: NAMESPACE.to_owned(),
