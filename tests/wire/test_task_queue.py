@@ -277,7 +277,8 @@ def test_workers_rate_limit_is_in_force(w):
 
 def test_workers_rate_limit_holds_tasks_back(w):
     def poll(timeout):
-        return w.call(
+        return call_with_deadline(
+            w.client,
             "PollActivityTaskQueue",
             timeout=timeout,
             task_queue={"name": w.queue},
