@@ -467,7 +467,7 @@ def test_padding_hides_nothing(server, w):
     assert "WorkflowId = 'payroll'" in details("padded-signal")
     eventually(no_batch_runs)
     with refused("INVALID_ARGUMENT", contains="at most 524288 bytes"):
-        w.call("StartBatchOperation", job_id="too-long", visibility_query=" " * 600_000, reason="r", cancel_activities_operation={})
+        w.call("StartBatchOperation", job_id="too-long", visibility_query="ActivityId = 'a'".rjust(600_000), reason="r", cancel_activities_operation={})
     ids = [f"{n}-{'x' * 200}" for n in range(30)]
     w.call("StartBatchOperation", job_id="padded-ids", executions=[{"workflow_id": id} for id in ids], reason="r", termination_operation={})
     assert details("padded-ids").split(", workflow ")[1:] == ids
