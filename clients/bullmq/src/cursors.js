@@ -20,6 +20,7 @@ const checksumOf = (cursor) => 1 + (createHash('sha256').update(cursor).digest()
  */
 function numberOf(list, skip, cursor) {
   const number = checksumOf(cursor) * RANGE + (skip % RANGE);
+  kept.delete(`${list} ${number}`);
   kept.set(`${list} ${number}`, cursor);
   if (kept.size > KEPT) kept.delete(kept.keys().next().value ?? '');
   return number;

@@ -21,7 +21,8 @@ function factoryOf(
   const databases = new Databases();
   const inheritance = () => ({ options: { url, namespace, timeoutMs, ...connection.plainCredentials() }, refusesRedis: refusesRedis() });
   // A wrapper may drop the third argument. A worker's options say the same.
-  function factory(name, options, { withBlockingConnection = false, blocking = false } = { withBlockingConnection: options.blockingConnection }) {
+  function factory(name, options, role = { withBlockingConnection: Boolean(name) && options.blockingConnection }) {
+    const { withBlockingConnection = false, blocking = false } = role;
     const backend = new Backend(connection, name, options);
     if (name) databases.note(backend.qualifiedName, options.connection);
     if (withBlockingConnection && isForAll(factory)) handDown(options, inheritance);
