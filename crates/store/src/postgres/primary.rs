@@ -7,7 +7,7 @@ mod sighting;
 mod survey;
 mod usage;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -112,6 +112,15 @@ impl Primary {
             Some(answer) => lock(&self.present).insert(host, answer),
             None => lock(&self.present).remove(&host),
         };
+    }
+
+    /// The hosts that have last answered as another primary, which is not older than the chosen one.
+    fn rivals(&self) -> BTreeSet<usize> {
+        let Some(known) = self.chosen().answer else { return BTreeSet::new() };
+        let is_rival = |it: &&Answer| {
+            it.role == Role::Writable && it.server != known.server && !choice::is_newer(&known, it)
+        };
+        lock(&self.present).values().filter(is_rival).map(|it| it.host).collect()
     }
 
     /// Whether this process has a writer, and no statement hangs.

@@ -36,7 +36,7 @@ pub(super) async fn of_all(
     first: Option<(usize, Opened)>,
 ) -> Result<(Connection, u64), Failure> {
     let before = primary.chosen();
-    let mut survey = Survey::gather(address, &before, purpose, first).await;
+    let mut survey = Survey::gather(address, &before, primary.rivals(), purpose, first).await;
     survey.answers.iter().for_each(|answer| primary.hear(answer.host, Some(*answer)));
     survey.failures.iter().for_each(|(host, _)| primary.hear(*host, None));
     Box::pin(survey.settle_doubts(address, &before)).await?;
@@ -60,9 +60,11 @@ pub(super) async fn of_all(
 }
 
 impl Survey {
+    /// The `rivals` get their full time. Otherwise, one that connects more slowly than the primary would never count.
     async fn gather(
         address: &PostgresAddress,
         before: &Chosen,
+        mut rivals: BTreeSet<usize>,
         purpose: Purpose,
         mut next: Option<(usize, Opened)>,
     ) -> Self {
@@ -74,6 +76,9 @@ impl Survey {
             }
         }
         loop {
+            if let Some((host, _)) = &next {
+                rivals.remove(host);
+            }
             match next {
                 Some((_, Ok((connection, answer)))) => {
                     if is_expected(&answer, before) {
@@ -85,7 +90,7 @@ impl Survey {
                 Some((host, Err(failure))) => survey.failures.push((host, failure)),
                 None => {}
             }
-            let joined = match deadline {
+            let joined = match deadline.filter(|_| rivals.is_empty()) {
                 Some(deadline) => timeout_at(deadline, asking.join_next()).await.ok().flatten(),
                 None => asking.join_next().await,
             };
