@@ -18,7 +18,11 @@ from temporalio import activity, workflow
 from temporalio.api.common.v1 import Payload
 from temporalio.client import Client
 from temporalio.common import RawValue, RetryPolicy
-from temporalio.contrib.workflow_streams import WorkflowStream, WorkflowStreamClient, WorkflowStreamState
+from temporalio.contrib.workflow_streams import (
+    WorkflowStream,
+    WorkflowStreamClient,
+    WorkflowStreamState,
+)
 from temporalio.exceptions import ApplicationError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
