@@ -30,6 +30,8 @@ pub(crate) async fn send(
     Call { frontend, request, namespace, metadata }: Call<own::SendEventsRequest>,
 ) -> Result<own::SendEventsResponse, WireError> {
     let own::SendEventsRequest { json, id_seed, depth, function_id, .. } = request;
+    // This node may not have heard of a rule or a function that the sender relies on.
+    frontend.node.registries.catch_up().await?;
     let catalog = frontend.node.functions.apps.catalogs.of(namespace.id);
     if !function_id.is_empty() && catalog.function(&function_id).is_none() {
         return Err(WireError::not_found("No app has registered this function."));

@@ -5,7 +5,8 @@
 //! The registry decides on a change from what is in memory. The store accepts the change only if no other server has
 //! changed entries of the same kind since. Otherwise the registry reads the new entries, and decides again.
 //!
-//! In a cluster, the other nodes have read a change before its caller hears that it is done.
+//! In a cluster, the other nodes have read a change before its caller hears that it is done, unless they are slow or
+//! silent. A request that must not miss a change first calls [`Registries::catch_up`].
 //!
 //! May use `peers` and the store.
 
@@ -152,6 +153,15 @@ pub struct Registries {
     open: Arc<Mutex<Vec<Weak<dyn Refresh>>>>,
     /// All registries have the changes up to this revision.
     followed: Arc<tokio::sync::Mutex<u64>>,
+    caught_up: Arc<tokio::sync::Mutex<CaughtUp>>,
+}
+
+/// The last read of [`Registries::catch_up`].
+struct CaughtUp {
+    began: Instant,
+    result: Result<(), StoreError>,
+    /// It is kept apart from that of [`Registries::follow`], which must still apply these changes.
+    revision: u64,
 }
 
 /// A registry of any kind.
@@ -163,8 +173,11 @@ trait Refresh: Send + Sync {
 
 impl Registries {
     pub fn new(store: Arc<dyn Store>, peers: Option<Arc<Peers>>) -> Self {
-        let followed = Arc::new(peers.as_ref().map_or(0, |peers| peers.view().revision).into());
-        Self { store, peers, open: Arc::default(), followed }
+        let revision = peers.as_ref().map_or(0, |peers| peers.view().revision);
+        let followed = Arc::new(revision.into());
+        let caught_up =
+            Arc::new(CaughtUp { began: Instant::now(), result: Ok(()), revision }.into());
+        Self { store, peers, open: Arc::default(), followed, caught_up }
     }
 
     /// For a server without peers.
@@ -190,7 +203,34 @@ impl Registries {
         if *followed >= revision {
             return Ok(());
         }
-        let changes = self.store.registry_read("", *followed).await?;
+        let keys = self.refresh_after(&mut followed).await?;
+        apply(&keys);
+        Ok(())
+    }
+
+    /// Reads all changes that other nodes have made before this call. If there are none, it costs one read, which callers
+    /// that wait together share. A server without peers reads nothing.
+    pub async fn catch_up(&self) -> Result<(), StoreError> {
+        if self.peers.is_none() {
+            return Ok(());
+        }
+        Box::pin(self.share_refresh()).await
+    }
+
+    async fn share_refresh(&self) -> Result<(), StoreError> {
+        let asked = Instant::now();
+        let mut last = self.caught_up.lock().await;
+        if last.began <= asked {
+            let (began, mut revision) = (Instant::now(), last.revision);
+            let result = self.refresh_after(&mut revision).await.map(drop);
+            *last = CaughtUp { began, result, revision };
+        }
+        last.result.clone()
+    }
+
+    /// Refreshes the registries that have changed after `revision`, and advances it. Returns the changed keys.
+    async fn refresh_after(&self, revision: &mut u64) -> Result<Vec<String>, StoreError> {
+        let changes = self.store.registry_read("", *revision).await?;
         let keys = Vec::from_iter(changes.entries.into_iter().map(|(key, _)| key));
         let open: Vec<_> = lock(&self.open).iter().filter_map(Weak::upgrade).collect();
         for registry in open {
@@ -198,9 +238,8 @@ impl Registries {
                 registry.refresh().await?;
             }
         }
-        apply(&keys);
-        *followed = changes.revision;
-        Ok(())
+        *revision = changes.revision;
+        Ok(keys)
     }
 }
 
@@ -517,6 +556,25 @@ mod tests {
         other.0.refresh().await.unwrap();
         assert_eq!(names(&other), ["c"]);
         assert!(other.get("1").is_none());
+    }
+
+    #[tokio::test]
+    async fn catching_up_finds_an_unannounced_change_and_leaves_it_to_be_applied() {
+        let store: Arc<dyn Store> = Arc::new(MemoryStore::new());
+        let registries = Registries::alone(Arc::clone(&store));
+        let lagging = Registry::<WorkflowType>::open(&registries).await.unwrap();
+        let other = open(&store).await;
+        for name in ["a", "b"] {
+            set(&other, "k", name).await;
+            registries.share_refresh().await.unwrap();
+            assert_eq!(lagging.get("k").unwrap().name, name);
+        }
+        let mut applied = Vec::<String>::new();
+        registries.follow(u64::MAX, |keys| applied.extend_from_slice(keys)).await.unwrap();
+        assert_eq!(applied, ["test/k"]);
+        store.close().await.unwrap();
+        assert_eq!(registries.share_refresh().await, Err(StoreError::Closed));
+        assert_eq!(registries.catch_up().await, Ok(()), "a server without peers reads nothing");
     }
 
     #[tokio::test]

@@ -100,8 +100,7 @@ impl Ownership {
                 .filter(|shard| view.owner(*shard).map(|it| it.id) == owner)
                 .collect::<Vec<_>>()
         };
-        let downtime = |shard, now| self.sightings.downtime(shard, now);
-        self.node.shards.open_shards_after(&of(Some(me)), downtime);
+        self.open(&of(Some(me))).await?;
         let is_cut_off = plan::is_cut_off(&view, &self.peers.links(), me);
         match (self.peers.set_cut_off(is_cut_off), is_cut_off) {
             (true, true) => tracing::warn!(
@@ -133,6 +132,17 @@ impl Ownership {
             return Ok(Some(times.min().unwrap_or(now + Duration::from_secs(3600))));
         }
         Ok(None)
+    }
+
+    /// Opens those of this node's shards that do not serve yet.
+    async fn open(&self, own: &[u32]) -> Result<(), StoreError> {
+        let serving = BTreeMap::from_iter(self.node.shards.serving());
+        if own.iter().any(|shard| !serving.contains_key(shard)) {
+            // The last owner may have accepted events that are yet to be matched against new rules.
+            self.node.registries.catch_up().await?;
+        }
+        self.node.shards.open_shards_after(own, |shard, now| self.sightings.downtime(shard, now));
+        Ok(())
     }
 
     /// Has the shards drain that this node gives away next. Returns the moves of those whose calls to apps have ended.
