@@ -257,12 +257,7 @@ impl Keeper {
 }
 
 impl Cold {
-    /// Deletes all generations of a retired pack, and then its row.
-    pub(crate) async fn delete_pack(
-        &self,
-        catalogue: &Catalogue,
-        row: &Pack,
-    ) -> Result<(), Failure> {
+    pub(crate) async fn delete_generations(&self, row: &Pack) -> Result<(), Failure> {
         let mut generations = self.buckets().generations(row.namespace, row.id).await?;
         if generations.is_empty() {
             // A killed upload may have left a part, which no list shows.
@@ -271,6 +266,16 @@ impl Cold {
         for generation in generations {
             self.buckets().delete(PackName { generation, ..PackName::of(row) }).await?;
         }
+        Ok(())
+    }
+
+    /// Deletes all generations of a retired pack, and then its row.
+    pub(crate) async fn delete_pack(
+        &self,
+        catalogue: &Catalogue,
+        row: &Pack,
+    ) -> Result<(), Failure> {
+        self.delete_generations(row).await?;
         let is_removed = catalogue.0.remove(row.id, row.revision).await?;
         let mut health = lock(&self.health);
         health.deleted_packs += u64::from(is_removed);

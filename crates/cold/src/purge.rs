@@ -11,7 +11,7 @@ use uuid::Uuid;
 use crate::catalogue::{Catalogue, Note};
 use crate::failure::Failure;
 use crate::steps::{Position, Walk};
-use crate::{Cold, ColdError, Fault, FindingKind, Object, PackName, Step, Summary};
+use crate::{Buckets, Cold, ColdError, Fault, FindingKind, Object, PackName, Step, Summary};
 
 const PACKS: u32 = 1;
 const OBJECTS: u32 = 2;
@@ -336,11 +336,22 @@ impl Cold {
     }
 
     async fn retire_and_delete(&self, catalogue: &Catalogue, row: &Pack) -> Result<(), Failure> {
+        if may_still_arrive(self.buckets(), row).await? {
+            // The row stays, and leads the keeper or the next purge to the late object.
+            return self.delete_generations(row).await;
+        }
         match retired(catalogue, row, self.clock.now()).await? {
             Some(row) => self.delete_pack(catalogue, &row).await,
             None => Ok(()),
         }
     }
+}
+
+/// Whether this may be an upload that was given up, and is still on its way to a bucket. A later generation is the work of a
+/// purge, so it does not show that the first has arrived.
+async fn may_still_arrive(buckets: &Buckets, row: &Pack) -> Result<bool, ColdError> {
+    let name = PackName::of(row);
+    Ok(row.state == PackState::Retired && (name.generation > 1 || buckets.lacking(name).await? > 0))
 }
 
 /// Retires a pack, unless the keeper has been first. Returns its row, if it still has one.
@@ -386,6 +397,24 @@ mod tests {
         let present = retired(&catalogue, &row, NOW).await.unwrap().unwrap();
         assert!(catalogue.0.remove(present.id, present.revision).await.unwrap());
         assert_eq!(retired(&catalogue, &row, NOW).await.unwrap(), None);
+    }
+
+    #[tokio::test]
+    async fn a_retired_upload_may_still_arrive_until_each_bucket_has_it() {
+        let (buckets, _) = samples::buckets::<2>();
+        let object = samples::pack(1, &[(1, 1, 10), (2, 1, 10)]).await;
+        let row = object.row(PackState::Retired, 0);
+        for bucket in buckets.each() {
+            assert!(may_still_arrive(&buckets, &row).await.unwrap());
+            assert!(!may_still_arrive(&buckets, &object.row(PackState::Used, 0)).await.unwrap());
+            bucket.put(object.name(), object.bytes()).await.unwrap();
+        }
+        assert!(!may_still_arrive(&buckets, &row).await.unwrap());
+
+        let next = object.without(BTreeSet::from([Uuid::from_u128(1)]), 2).await.unwrap();
+        buckets.put(next.name(), next.bytes()).await.unwrap();
+        buckets.delete(object.name()).await.unwrap();
+        assert!(may_still_arrive(&buckets, &next.row(PackState::Retired, 0)).await.unwrap());
     }
 
     #[tokio::test]
