@@ -38,12 +38,17 @@ pub(crate) async fn checkpoint(
     };
     let stored = frontend.node.shards.step(&namespace, &*id, run_id(&id)?, input).await;
     let drain = &frontend.node.functions.drain;
-    if is_inline {
+    if is_inline && !stored.as_ref().is_err_and(is_transient) {
         drain.note_inline(namespace.id, &id, goes_on && stored.is_ok());
     }
     stored?;
     let is_draining = drain.is_draining_for(namespace.id, &id);
     known.map(|()| own::CheckpointFunctionRunResponse { is_draining })
+}
+
+/// After such a failure, the app repeats its checkpoint on this node, so a stop must still wait for it.
+fn is_transient(error: &CallError) -> bool {
+    matches!(error, CallError::Unavailable(_) | CallError::DeadlineExceeded)
 }
 
 /// An operation that the server does not know fails its run. The error makes the app stop, too.
