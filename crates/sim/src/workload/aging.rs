@@ -100,6 +100,7 @@ impl Aging {
             self.work_without(cold_store).await;
             self.compare_histories(cold_store).await;
             self.in_time("reading cold runs", SETTLING_MAX, self.compare_large_inputs()).await;
+            self.settle_uploads().await;
         }
     }
 

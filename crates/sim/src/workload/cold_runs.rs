@@ -10,7 +10,7 @@ use proto::steadfast::api::v1::{
 };
 use proto::temporal::api::enums::v1::WorkflowIdReusePolicy;
 use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
-use store::packs::{ClosedQuery, PackQuery, PackState};
+use store::packs::{ClosedQuery, Pack, PackQuery, PackState};
 use store::{ExecutionKey, RecordRange, Store as _};
 use tonic::Code;
 use uuid::Uuid;
@@ -208,17 +208,28 @@ impl Aging {
         keys.iter().map(|key| key.id.to_string()).filter(|id| id.starts_with(prefix)).collect()
     }
 
-    /// Uploads that nobody has given up, and objects that the catalogue does not name.
+    /// Needs a restart of all nodes: the keeper leaves an upload for an hour if its node lives and has failed to retire it.
+    pub(super) async fn settle_uploads(&self) {
+        self.await_none("uploads are not given up", SETTLING_MAX, || self.uploads()).await;
+    }
+
+    async fn uploads(&self) -> Vec<String> {
+        let rows = self.pack_rows().await;
+        let uploads = rows.iter().filter(|row| row.state == PackState::Uploading);
+        uploads.map(|row| PackName::of(row).to_string()).collect()
+    }
+
+    /// The objects that the catalogue does not name.
     async fn leftovers(&self) -> Vec<String> {
-        let Some(packs) = self.cluster.database.data().packs() else { return Vec::new() };
-        let rows = packs
-            .list(PackQuery { limit: 10_000, ..PackQuery::default() })
-            .await
-            .unwrap_or_default();
-        let uploads = rows.iter().filter(|row| row.state == PackState::Uploading).map(PackName::of);
+        let rows = self.pack_rows().await;
         let names = self.objects().await.into_iter().map(|(_, name)| name);
         let unnamed = names.filter(|name| rows.iter().all(|row| row.id != name.id));
-        uploads.chain(unnamed).map(|name| name.to_string()).collect()
+        unnamed.map(|name| name.to_string()).collect()
+    }
+
+    async fn pack_rows(&self) -> Vec<Pack> {
+        let Some(packs) = self.cluster.database.data().packs() else { return Vec::new() };
+        packs.list(PackQuery { limit: 10_000, ..PackQuery::default() }).await.unwrap_or_default()
     }
 
     async fn objects(&self) -> Vec<(Buckets, PackName)> {
