@@ -36,6 +36,11 @@ UNITS = {
     # In milliseconds.
     "p99": Unit(0.50, 20, is_timing=True),
 }
+# The figures whose allowance is not that of their unit.
+EXCEPTIONS = {
+    # The row leaves one dead tuple on each page that it has filled, and autovacuum frees these pages only after 50 dead tuples.
+    "bytes: table nodes": Unit(0.10, 512 << 10),
+}
 
 
 @dataclass(frozen=True)
@@ -69,7 +74,7 @@ def verdicts(samples: Iterable[dict[str, Any]]) -> list[Verdict]:
     found = []
     for (store, figure), values in sorted(series.items()):
         if len(values) >= SAMPLES_MIN:
-            unit = UNITS[figure.partition(":")[0]]
+            unit = EXCEPTIONS.get(figure) or UNITS[figure.partition(":")[0]]
             levels = levels_of([value for value, _ in values], unit)
             # With four threads for each core, a latency may be four times as long.
             if_idle = levels_of([value / load for value, load in values], unit) if figure.startswith("p99") else levels

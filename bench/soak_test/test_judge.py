@@ -25,6 +25,12 @@ class Judge(unittest.TestCase):
     def test_growth_that_has_stopped_is_level(self) -> None:
         self.assertEqual(problems_of("bytes: database", [min(minute, 70) * MB for minute in MINUTES]), [])
 
+    def test_only_the_table_of_nodes_may_grow_until_its_first_vacuum(self) -> None:
+        until_a_vacuum = [minute // 2 * 8192.0 for minute in MINUTES]
+        self.assertEqual(problems_of("bytes: table nodes", until_a_vacuum), [])
+        self.assertTrue(problems_of("bytes: table meta", until_a_vacuum))
+        self.assertTrue(problems_of("bytes: table nodes", [3 * size for size in until_a_vacuum]))
+
     def test_a_sawtooth_and_a_burst_at_the_end_are_level(self) -> None:
         self.assertEqual(problems_of("dead: journal", [minute % 11 * 5000 for minute in MINUTES]), [])
         self.assertEqual(problems_of("rows: journal", [5000 if minute < 110 else 9000 for minute in MINUTES]), [])
