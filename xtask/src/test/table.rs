@@ -54,7 +54,7 @@ pub(super) const SUITES: &[Suite] = &[
     suite("steps", Ci, Test, &[POSTGRES, OPENSSL],
         "tests/run pytest tests/steps -n 4"),
     suite("python-sdk-services", Ci, Test, &[POSTGRES, TEMPORAL],
-        "tests/run --server pytest tests/sdk/python -n 4 --dist worksteal -m 'needs or slow'"),
+        "tests/run --server pytest tests/sdk/python -n 4 --dist worksteal -m 'needs or slow' -k 'not (large_payloads and nodes)'"),
     suite("ui", Ci, Test, &[LINUX, CHROMIUM, TEMPORAL, OPENSSL],
         "tests/prepare samples && tests/run --server node --test --test-concurrency=2 tests/ui/tests/*.test.js"),
     suite("operations", Ci, Test, &[LINUX, POSTGRES, TEMPORAL, OPENSSL, PROMETHEUS, SEAWEEDFS, CURL, JQ, SQLITE],
@@ -91,6 +91,9 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run pytest tests/harness && tests/run node --test tests/shared/node/*.test.js"),
     suite("bench-rules", Ci, Test, &[],
         "tests/run pytest bench -ra -p no:cacheprovider"),
+    // On a busy machine, a debug build takes longer for such a payload than its lease lasts.
+    suite("large-payloads", Ci, Exclusive, &[POSTGRES],
+        "tests/run --server pytest tests/sdk/python/test_large_payloads.py -k nodes"),
 
     suite("rust-nightly", Nightly, CargoTest, &[LINUX, POSTGRES],
         "cargo test --workspace --no-fail-fast --tests -- --ignored nightly::"),
@@ -127,7 +130,7 @@ pub(super) const SUITES: &[Suite] = &[
     suite("cluster/functions", Nightly, Test, &[POSTGRES],
         "tests/run pytest tests/functions --three-nodes -n 3 --dist worksteal -m 'not (own_server or needs)'"),
     suite("cluster/python-sdk", Nightly, Test, &[POSTGRES, TEMPORAL],
-        "tests/run --three-nodes pytest tests/sdk/python -n 4 --dist worksteal"),
+        "tests/run --three-nodes pytest tests/sdk/python -n 4 --dist worksteal -k 'not (large_payloads and nodes)'"),
     suite("cluster/typescript-sdk", Nightly, Test, &[POSTGRES, OPENSSL],
         "tests/run --three-nodes tests/sdk/typescript/run"),
     suite("cluster/bullmq", Nightly, Test, &[POSTGRES, REDIS],
