@@ -16,8 +16,8 @@ fn check(frontend: &Frontend, namespace: &Namespace, function_id: &str) -> Resul
     }
 }
 
-/// An older node would never move the lines of a singleton.
-fn check_lines(frontend: &Frontend) -> Result<(), WireError> {
+/// An older node would never move the queues of a singleton.
+fn check_queues(frontend: &Frontend) -> Result<(), WireError> {
     frontend.node.check_level(SAFEGUARDS_LEVEL, "the backlogs of singletons")
 }
 
@@ -27,8 +27,8 @@ pub(crate) async fn pause(
     let own::PauseFunctionRequest { function_id, reason, .. } = request;
     validate::length(&reason, &frontend.limits, "The reason is too long.")?;
     check(&frontend, &namespace, &function_id)?;
-    let allows_lines = check_lines(&frontend).is_ok();
-    ask_bus(&frontend, &namespace, Request::Pause { function_id, reason, allows_lines }).await?;
+    let allows_queues = check_queues(&frontend).is_ok();
+    ask_bus(&frontend, &namespace, Request::Pause { function_id, reason, allows_queues }).await?;
     Ok(own::PauseFunctionResponse {})
 }
 
@@ -38,7 +38,7 @@ pub(crate) async fn resume(
     check(&frontend, &namespace, &request.function_id)?;
     let catalog = frontend.node.functions.apps.catalogs.of(namespace.id);
     if catalog.function(&request.function_id).is_some_and(|function| function.is_singleton()) {
-        check_lines(&frontend)?;
+        check_queues(&frontend)?;
     }
     ask_bus(&frontend, &namespace, Request::Resume { function_id: request.function_id }).await?;
     Ok(own::ResumeFunctionResponse {})

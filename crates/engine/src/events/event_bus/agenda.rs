@@ -90,7 +90,7 @@ impl Transaction<'_> {
             self.get(&row)?
                 .into_iter()
                 .for_each(|gate| self.put(row.clone(), &Gate { timer: 0, ..gate }));
-            self.move_line(&row)
+            self.move_queue(&row)
         } else if is_in(Table::Inquiries) {
             self.inquire(row)
         } else if is_in(Table::Review) {
@@ -101,8 +101,8 @@ impl Transaction<'_> {
             self.window_is_due(row)
         } else if is_in(Table::Pins) {
             self.pin_is_due(&row)
-        } else if is_in(Table::SingletonLines) {
-            self.move_singleton_line(&row)
+        } else if is_in(Table::SingletonQueues) {
+            self.move_singleton_queue(&row)
         } else if is_in(Table::Pauses) {
             self.work_off_backlog(&row)
         } else if is_in(Table::Lineages) {

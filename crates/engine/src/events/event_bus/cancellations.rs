@@ -9,15 +9,19 @@ use ulid::Ulid;
 
 use super::keys::Table;
 use super::transaction::{Decided, PAGE, Transaction, decode, later};
-use crate::events::functions::{Expression, Variables, new_id};
+use crate::events::functions::{Expression, Variables};
 use crate::owned_rows::key::after;
 use crate::values::formats::event_bus::{Cancellation, Run};
 use crate::values::formats::functions::{Cancel, news};
 use crate::values::time::Timestamp;
 
+fn id_at(millis: i64, random: u128) -> String {
+    Ulid::from_parts(millis.max(0).cast_unsigned(), random).to_string()
+}
+
 /// The first key of the runs of a millisecond.
 fn runs_from(millis: i64) -> Bytes {
-    Table::Runs.row(Ulid::from_parts(millis.max(0).cast_unsigned(), 0).to_string())
+    Table::Runs.row(id_at(millis, 0))
 }
 
 fn millis(time: Option<&proto::Timestamp>) -> i64 {
@@ -34,7 +38,7 @@ impl Transaction<'_> {
         let before =
             asked.created_before.as_ref().map_or(now, |time| Timestamp::from_proto(time).min(now));
         let cancellation = api::Cancellation {
-            id: new_id(self.now),
+            id: id_at(now.millis(), self.now.run_id().as_u128()),
             created_before: Some(before.to_proto()),
             ..asked
         };
@@ -57,7 +61,10 @@ impl Transaction<'_> {
         if nominal_start == 0 {
             return Ok(None);
         }
-        let mut range = Table::Cancellations.key().range();
+        let started = Timestamp(nominal_start).millis();
+        // A cancellation covers nothing after the time in its id.
+        let first = Table::Cancellations.row(id_at(started, 0));
+        let mut range = first..Table::Cancellations.key().range().end;
         loop {
             let rows = self.rows.scan(range.clone(), 16 * PAGE)?;
             let Some((last, _)) = rows.last() else { return Ok(None) };
@@ -66,7 +73,7 @@ impl Transaction<'_> {
                 let it = decode::<Cancellation>(&key, row)?.cancellation;
                 let times = millis(it.created_after.as_ref())..=millis(it.created_before.as_ref());
                 if it.function_id == function_id
-                    && times.contains(&Timestamp(nominal_start).millis())
+                    && times.contains(&started)
                     && self.meets_condition(&it.condition, parsed)
                 {
                     return Ok(Some(cancel_by(&it)));

@@ -87,7 +87,7 @@ impl Transaction<'_> {
     pub(super) fn remember_start_for_id(&mut self, receiver: [&str; 2], event: &Event) {
         if let Some(row) = start_row(receiver, event) {
             let function_id = if let ["function", id] = receiver { id } else { "" };
-            // The lines of a singleton's keys move at their own pace, so an earlier event may come second.
+            // The queues of a singleton's keys move at their own pace, so an earlier event may come second.
             let begins = Timestamp(event.time).before(OWN_ID_TIME).0;
             self.open_window(row, function_id, begins, later(event.time, OWN_ID_TIME));
         }

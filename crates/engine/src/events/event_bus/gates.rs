@@ -1,4 +1,4 @@
-//! Gates: permits for calls, and a line of those that wait for one (docs/guides/flow-control.md).
+//! Gates: permits for calls, and a queue of those that wait for one (docs/guides/flow-control.md).
 //!
 //! A claim passes its gates one after the other, and keeps the permits that it has. It belongs to a call of a run, not to a connection or a
 //! node. Only the run gives it back, so no crash loses a permit or gives one out twice.
@@ -88,7 +88,7 @@ impl Claim {
     }
 
     fn place_in(&self, gate: &[u8]) -> Bytes {
-        Table::Lines.key().bytes(gate).signed(self.rank).number(self.place).done()
+        Table::Queues.key().bytes(gate).signed(self.rank).number(self.place).done()
     }
 }
 
@@ -164,7 +164,7 @@ impl Transaction<'_> {
                 if !next.rule.is_empty() {
                     self.begin_inquiry(&next.gate)?;
                 }
-                // It may be the first of the line, and have a higher limit than the others.
+                // It may be the first of the queue, and have a higher limit than the others.
                 let look_at = [opens, Some(gate.timer).filter(|timer| *timer > 0)]
                     .into_iter()
                     .flatten()
@@ -192,7 +192,7 @@ impl Transaction<'_> {
             let mut gate: Gate = self.get(&key)?.unwrap_or_default();
             if used.has_permits() {
                 gate.held = gate.held.saturating_sub(1);
-                // The next in line may start over, too. A timer keeps each transaction short.
+                // The next in the queue may start over, too. A timer keeps each transaction short.
                 let look_at = (gate.waiting > 0).then(|| self.time());
                 self.save_gate(key, gate, look_at);
             } else {
@@ -234,7 +234,7 @@ impl Transaction<'_> {
         }
     }
 
-    /// `look_at` is when its line may move without a release.
+    /// `look_at` is when its queue may move without a release.
     pub(super) fn save_gate(&mut self, key: Bytes, mut gate: Gate, look_at: Option<i64>) {
         let is_pacing = gate.paced_until > self.time();
         let timer = look_at
@@ -251,13 +251,13 @@ impl Transaction<'_> {
         }
     }
 
-    /// Lets those in the line of a gate pass that can.
-    pub(super) fn move_line(&mut self, key: &Bytes) -> Decided {
+    /// Lets those in the queue of a gate pass that can.
+    pub(super) fn move_queue(&mut self, key: &Bytes) -> Decided {
         let Some(mut gate) = self.get::<Gate>(key)? else { return Ok(()) };
-        let line = Table::Lines.key().bytes(&key[1..]).range();
+        let queue = Table::Queues.key().bytes(&key[1..]).range();
         let (mut passed, mut look_at) = (Vec::new(), None);
         while gate.waiting > 0 {
-            let Some((place, row)) = self.rows.scan(line.clone(), 1)?.pop() else {
+            let Some((place, row)) = self.rows.scan(queue.clone(), 1)?.pop() else {
                 gate.waiting = 0;
                 break;
             };
@@ -281,7 +281,7 @@ impl Transaction<'_> {
         passed.into_iter().try_for_each(|claim| self.walk(claim))
     }
 
-    /// A claim gives its permits back, or leaves its line.
+    /// A claim gives its permits back, or leaves its queue.
     pub(super) fn release(&mut self, key: Bytes) -> Decided {
         let Some(claim) = self.get::<Claim>(&key)? else { return Ok(()) };
         self.remove(key);
@@ -304,6 +304,6 @@ impl Transaction<'_> {
             changed.push(key);
         }
         // The last gate first: those who wait there have waited longest.
-        changed.iter().rev().try_for_each(|key| self.move_line(key))
+        changed.iter().rev().try_for_each(|key| self.move_queue(key))
     }
 }

@@ -76,7 +76,7 @@ pub(super) enum Table {
     /// By digest: a `Gate`.
     Gates = 14,
     /// By gate, rank and place: the key of a claim.
-    Lines = 15,
+    Queues = 15,
     /// By digest: a `Window`. For the run of a singleton that was not late, by the digest and the end of the window.
     Windows = 16,
     /// By digest: `Held`.
@@ -106,7 +106,7 @@ pub(super) enum Table {
     /// By the digest of a run's id and a request's id: the id of the run that has repeated it, for a day.
     Reruns = 29,
     /// By the digest of a singleton and a place: a `PendingRun`.
-    SingletonLines = 30,
+    SingletonQueues = 30,
     /// By a time, and a run id or the key of a `PendingRun`: nothing. The events from this time on outlast their retention.
     Pins = 31,
     /// By the digest of a function's id and an event's id: a `Lineage`.
@@ -135,10 +135,10 @@ pub(super) fn content(key: &[u8]) -> &'static str {
     let contents: [(&[Table], &str); 8] = [
         (&[Head], "the state of the event bus"),
         (&[Events, EventIds, Outcomes], "an event"),
-        (&[Backlog, Held, HeldEvents, SingletonLines, Delayed], "an event that waits"),
+        (&[Backlog, Held, HeldEvents, SingletonQueues, Delayed], "an event that waits"),
         (&[OwnIds, Windows, Reruns, Lineages, Singletons], "a record that prevents a second run"),
         (&[Paths, Waits, Signals, WaitsOfRuns], "a wait for an event"),
-        (&[Claims, Gates, Lines, Inquiries, Counts], "the state of a limit"),
+        (&[Claims, Gates, Queues, Inquiries, Counts], "the state of a limit"),
         (&[Crons], "a cron"),
         (&[Pauses], "a pause"),
     ];

@@ -19,7 +19,7 @@ use crate::values::formats::event_bus::{Held, Pause};
 
 /// Where the key of a timer's row begins in a key of the backlog.
 const ROW_AT: usize = keys::FILED_TIME_AT + size_of::<i64>();
-/// A time after all events. The entry of a singleton's line adds its nominal start to it.
+/// A time after all events. The entry of a singleton's queue adds its nominal start to it.
 pub(super) const END_OF_BACKLOG: i64 = i64::MAX / 2;
 /// A transaction begins no further entry of a backlog after so many uses of rows.
 const USES_MAX: usize = 16 * PAGE;
@@ -50,12 +50,12 @@ impl Transaction<'_> {
             .min(END_OF_BACKLOG))
     }
 
-    /// Whether flow control goes on during a pause. A singleton must cancel its open run in time, so its new runs wait in their lines.
+    /// Whether flow control goes on during a pause. A singleton must cancel its open run in time, so its new runs wait in their queues.
     fn bypasses_backlog(&mut self, pause: &Pause) -> Decided<bool> {
         let function = self.around.catalog.function(&pause.function_id);
         let cancels = function.and_then(|it| it.singleton.as_ref()).is_some_and(|it| it.cancels);
         Ok(cancels
-            && pause.allows_lines
+            && pause.allows_queues
             && self.backlog_begins(&pause.function_id)? == END_OF_BACKLOG)
     }
 
@@ -82,7 +82,12 @@ impl Transaction<'_> {
     }
 
     /// A repeat changes nothing.
-    pub(super) fn pause(&mut self, function_id: &str, reason: &str, allows_lines: bool) -> Decided {
+    pub(super) fn pause(
+        &mut self,
+        function_id: &str,
+        reason: &str,
+        allows_queues: bool,
+    ) -> Decided {
         self.head.has_pauses = true;
         let crons = match self.pause_of(function_id)? {
             Some(Pause { is_resumed: false, .. }) => return Ok(()),
@@ -96,7 +101,7 @@ impl Transaction<'_> {
             time,
             is_resumed: false,
             crons,
-            allows_lines,
+            allows_queues,
         });
         Ok(())
     }
@@ -196,7 +201,7 @@ impl Transaction<'_> {
     ) -> Decided {
         let (time, timed) =
             (signed_at(entry, keys::FILED_TIME_AT), entry.slice(ROW_AT.min(entry.len())..));
-        if Table::SingletonLines.has(&timed) {
+        if Table::SingletonQueues.has(&timed) {
             self.set_timer((time - END_OF_BACKLOG).min(self.time()), &timed);
             return Ok(());
         } else if !timed.is_empty() && time > now {

@@ -113,7 +113,7 @@ impl Transaction<'_> {
         }
     }
 
-    /// A claim has joined the line of a gate. A crash may have lost the end of a holder.
+    /// A claim has joined the queue of a gate. A crash may have lost the end of a holder.
     pub(super) fn begin_inquiry(&mut self, gate: &[u8]) -> Decided {
         let key = Table::Inquiries.row(gate);
         if self.rows.get(&key)?.is_none() {
@@ -128,10 +128,10 @@ impl Transaction<'_> {
         self.put(key, &Inquiry { rounds: inquiry.rounds.saturating_add(1), ..inquiry });
     }
 
-    /// Asks the next holders of a gate, and lets its line notice a changed limit.
+    /// Asks the next holders of a gate, and lets its queue notice a changed limit.
     pub(super) fn inquire(&mut self, key: Bytes) -> Decided {
         let gate = Table::Gates.row(&key[1..]);
-        self.move_line(&gate)?;
+        self.move_queue(&gate)?;
         let Gate { waiting, .. } = self.get(&gate)?.unwrap_or_default();
         let Some(inquiry) = self.get::<Inquiry>(&key)?.filter(|_| waiting > 0) else {
             self.remove(key);

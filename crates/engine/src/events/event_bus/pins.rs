@@ -33,13 +33,13 @@ impl Transaction<'_> {
         self.put(pin, &());
     }
 
-    /// For a run that waits in the line of a singleton.
-    pub(super) fn pin_for_line(&mut self, pin: Bytes) {
+    /// For a run that waits in the queue of a singleton.
+    pub(super) fn pin_for_queue(&mut self, pin: Bytes) {
         self.set_timer(later(signed_at(&pin, 1), WITHOUT_FUNCTION), &pin);
         self.put(pin, &());
     }
 
-    pub(super) fn unpin_for_line(&mut self, pin: &Bytes) {
+    pub(super) fn unpin_for_queue(&mut self, pin: &Bytes) {
         self.clear_timer(later(signed_at(pin, 1), WITHOUT_FUNCTION), pin);
         self.remove(pin.clone());
     }
@@ -47,7 +47,7 @@ impl Transaction<'_> {
     /// Keeps a pin or moves it on, unless nothing needs it any more.
     pub(super) fn pin_is_due(&mut self, pin: &Bytes) -> Decided {
         let owner = pin.slice(OWNER_AT.min(pin.len())..);
-        if Table::SingletonLines.has(&owner)
+        if Table::SingletonQueues.has(&owner)
             && let Some(pending) = self.get::<PendingRun>(&owner)?
             && self.around.catalog.function(&pending.function_id).is_some()
         {

@@ -29,7 +29,7 @@ pub enum Request {
         function_id: String,
         reason: String,
         /// As in the row of a pause.
-        allows_lines: bool,
+        allows_queues: bool,
     },
     Resume {
         function_id: String,
@@ -93,8 +93,8 @@ impl Transaction<'_> {
                 Outcome::Overtaken(id) => response.invoked_rerun = Some(id),
                 Outcome::Refused => {}
             },
-            Request::Pause { function_id, reason, allows_lines } => {
-                self.pause(function_id, reason, *allows_lines)?
+            Request::Pause { function_id, reason, allows_queues } => {
+                self.pause(function_id, reason, *allows_queues)?
             }
             Request::Resume { function_id } => self.resume(function_id)?,
             Request::Cancel(asked) => {

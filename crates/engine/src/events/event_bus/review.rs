@@ -1,4 +1,4 @@
-//! After a registration, a function may have higher limits, or none. So the bus goes through all gates, and lets their lines move.
+//! After a registration, a function may have higher limits, or none. So the bus goes through all gates, and lets their queues move.
 
 use bytes::Bytes;
 use proto::steadfast::api::v1::HeldBack;
@@ -24,7 +24,7 @@ impl Transaction<'_> {
         self.put(key, last_gate);
     }
 
-    /// Looks at the next gates. Each line gets a timer, which keeps the transactions short.
+    /// Looks at the next gates. Each queue gets a timer, which keeps the transactions short.
     pub(super) fn go_on_reviewing(&mut self, key: &Bytes) -> Decided {
         let Some(last_gate) = self.get::<Bytes>(key)? else { return Ok(()) };
         let all = Table::Gates.key().range();

@@ -9,6 +9,7 @@ use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
 
 use super::gates::FIRST_CLAIM;
+use super::grace::start_timeout;
 use super::keys;
 use super::keys::Table;
 use super::transaction::{Decided, Transaction, entry, later};
@@ -110,7 +111,8 @@ impl Transaction<'_> {
         }
         let canceled = self.missed_cancellation(&function.id, nominal_start, parsed)?;
         let gates = self.evaluate(|work| gates(function, parsed, work));
-        let start_timeout = self.start_timeout(function, &gates, lateness)?;
+        let grace = self.grace(function, &gates)?;
+        let start_timeout = start_timeout(function, &gates, lateness, grace);
         let nanos = |span: Duration| Timestamp(0).after(span).0;
         let priority = function
             .priority
@@ -125,11 +127,12 @@ impl Transaction<'_> {
             events,
             attempts_max: function.attempts_max,
             // A canceled run gets no permit, so it makes no call before it hears of that.
-            has_throttle: function.throttle.is_some() || canceled.is_some(),
+            first_call_needs_grant: function.throttle.is_some() || canceled.is_some(),
             throttle_turn: function.throttle.as_ref().map_or(0, |rate| nanos(rate.period)),
             has_concurrency_limit: !function.concurrency.is_empty(),
             start_timeout: if rerun_of.is_empty() { start_timeout } else { 0 },
             finish_timeout: nanos(function.finish_timeout),
+            is_in_burst: lateness > 0 || grace > 0 || !rerun_of.is_empty(),
             cancel_on: cancel_on(function, time, cancels_since),
             cancels_since,
             rerun_of,

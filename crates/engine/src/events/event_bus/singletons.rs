@@ -1,7 +1,7 @@
 //! One run at a time for each key (docs/guides/flow-control.md#after-a-pause).
 //!
 //! Whether an event meets an open run depends on how long that run takes. After a pause, this is only known when the run has ended. So the
-//! events of a key wait in a line, and each is judged by *nominal* times: those that it and the run would have had without the pause.
+//! events of a key wait in a queue, and each is judged by *nominal* times: those that it and the run would have had without the pause.
 
 use std::time::Duration;
 
@@ -18,10 +18,10 @@ use crate::owned_rows::key::with_prefix;
 use crate::values::formats::event_bus::{PendingRun, Run};
 use crate::values::formats::functions::{Cancel, Start, Superseded, news};
 
-/// A late run may be open only because it waits for a permit. So the line skips no event for an open run until this much later.
+/// A late run may be open only because it waits for a permit. So the queue skips no event for an open run until this much later.
 const SKIP_DELAY: Duration = Duration::from_secs(24 * 3600);
 
-/// A run that is late by less counts as on time. Each run from a line is a little late, so a busy key would otherwise never leave it.
+/// A run that is late by less counts as on time. Each run from a queue is a little late, so a busy key would otherwise never leave it.
 const LATENESS_MIN: Duration = Duration::from_secs(1);
 
 impl Run {
@@ -35,13 +35,13 @@ impl Run {
     }
 }
 
-/// Late runs end in the order of their line, so only the window of the last one matters. Other runs, such as reruns, can overtake the
-/// line, so each has a row of its own.
+/// Late runs end in the order of their queue, so only the window of the last one matters. Other runs, such as reruns, can overtake the
+/// queue, so each has a row of its own.
 fn timely_window(row: &[u8], ends: i64) -> Bytes {
     Bytes::from([&in_table(Table::Windows, row)[..], &ends.to_be_bytes()].concat())
 }
 
-/// A singleton has the same digest in the tables of holders, lines and windows.
+/// A singleton has the same digest in the tables of holders, queues and windows.
 fn in_table(table: Table, row: &[u8]) -> Bytes {
     table.row(row.get(1..).unwrap_or_default())
 }
@@ -66,14 +66,14 @@ impl Transaction<'_> {
         self.get(&Table::Runs.row(run_id))
     }
 
-    fn first_in(&mut self, line: &Bytes) -> Decided<Option<(Bytes, PendingRun)>> {
-        let Some((key, _)) = self.rows.scan(with_prefix(line.clone()), 1)?.pop() else {
+    fn first_in(&mut self, queue: &Bytes) -> Decided<Option<(Bytes, PendingRun)>> {
+        let Some((key, _)) = self.rows.scan(with_prefix(queue.clone()), 1)?.pop() else {
             return Ok(None);
         };
         Ok(self.get(&key)?.map(|pending| (key, pending)))
     }
 
-    /// Starts a run, or lets it wait in the line of its singleton. `parsed` is the first event.
+    /// Starts a run, or lets it wait in the queue of its singleton. `parsed` is the first event.
     pub(super) fn start_in_turn(
         &mut self,
         function: &Function,
@@ -88,13 +88,13 @@ impl Transaction<'_> {
             && self.must_wait(function, &row)?
         {
             let why = "singleton: it waits for the runs of earlier events after a pause";
-            return self.join_singleton_line(function, &row, pending, why);
+            return self.join_singleton_queue(function, &row, pending, why);
         }
         let nominal_start = if self.resumed.is_some() { self.moment } else { 0 };
         self.start_pending(function, PendingRun { nominal_start, ..pending }, 0, parsed)
     }
 
-    /// A run without a key gets a line of its own.
+    /// A run without a key gets a queue of its own.
     fn wait_for_resume(
         &mut self,
         function: &Function,
@@ -104,10 +104,10 @@ impl Transaction<'_> {
         let Some(event) = pending.events.first() else { return Ok(()) };
         let own_row = || Table::Singletons.row(keys::digest(&[&function.id, "no key", &event.id]));
         let row = row.unwrap_or_else(own_row);
-        self.join_singleton_line(function, &row, pending, IS_PAUSED)
+        self.join_singleton_queue(function, &row, pending, IS_PAUSED)
     }
 
-    /// An event that joins a line cancels the open run as without the pause: at once, or when a late run has had its time.
+    /// An event that joins a queue cancels the open run as without the pause: at once, or when a late run has had its time.
     fn supersede_holder(&mut self, function: &Function, row: &Bytes, event: &Event) -> Decided {
         let Some((run_id, run)) = self.get::<String>(row)?.zip(self.holder(row)?) else {
             return Ok(());
@@ -149,11 +149,11 @@ impl Transaction<'_> {
         } else {
             is_late || holder?.is_some_and(|run| run.lags())
         };
-        let line = in_table(Table::SingletonLines, row);
-        Ok(is_undecided || is_behind? && self.first_in(&line)?.is_some())
+        let queue = in_table(Table::SingletonQueues, row);
+        Ok(is_undecided || is_behind? && self.first_in(&queue)?.is_some())
     }
 
-    fn join_singleton_line(
+    fn join_singleton_queue(
         &mut self,
         function: &Function,
         row: &Bytes,
@@ -162,66 +162,71 @@ impl Transaction<'_> {
     ) -> Decided {
         pending.function_id.clone_from(&function.id);
         pending.nominal_start = self.moment;
-        let (line, cancels) = (in_table(Table::SingletonLines, row), !skips(function));
+        let (queue, cancels) = (in_table(Table::SingletonQueues, row), !skips(function));
         if let Some(event) = pending.events.first().filter(|_| cancels) {
             self.supersede_holder(function, row, event)?;
         }
-        // Such a singleton starts each run, so a duplicate must not join the line and cancel it.
+        // Such a singleton starts each run, so a duplicate must not join the queue and cancel it.
         if cancels && std::mem::take(&mut pending.counts_id) {
             for event in &pending.events {
                 self.remember_start_for_id(["function", &function.id], event);
             }
         }
         self.head.last_place += 1;
-        let key = Bytes::from([&line[..], &self.head.last_place.to_be_bytes()].concat());
-        self.pin_for_line(pin_of(&pending, &key));
+        let key = Bytes::from([&queue[..], &self.head.last_place.to_be_bytes()].concat());
+        self.pin_for_queue(pin_of(&pending, &key));
         self.put(key, &pending);
-        self.set_timer(self.time(), &line);
+        self.set_timer(self.time(), &queue);
         for event in &pending.events {
             self.note_function(&pending.function_id, event, OutcomeKind::Held, "", why);
         }
         self.change_counts(&pending.function_id, |it| it.paused += pending.events.len() as i64)
     }
 
-    /// Starts or skips the first run in a line, if its time has come.
-    pub(super) fn move_singleton_line(&mut self, line: &Bytes) -> Decided {
-        let Some((key, pending)) = self.first_in(line)? else { return Ok(()) };
+    /// Starts or skips the first run in a queue, if its time has come.
+    pub(super) fn move_singleton_queue(&mut self, queue: &Bytes) -> Decided {
+        let Some((key, pending)) = self.first_in(queue)? else { return Ok(()) };
         let (around, id) = (self.around, &pending.function_id);
         let is_paused = self.pause_of(id)?.is_some_and(|pause| !pause.is_resumed);
         let Some(function) = around.catalog.function(id).filter(|_| !is_paused) else {
-            self.put_off(id, END_OF_BACKLOG + pending.nominal_start, line);
+            self.put_off(id, END_OF_BACKLOG + pending.nominal_start, queue);
             // This leaves a pause that exists as it is.
             return self.pause(id, "no app had the function when its events were due", false);
         };
-        if !self.may_move(function, line, &pending)? {
+        if !self.may_move(function, queue, &pending)? {
             return Ok(());
         }
-        self.unpin_for_line(&pin_of(&pending, &key));
+        self.unpin_for_queue(&pin_of(&pending, &key));
         self.remove(key);
-        self.set_timer(self.time(), line);
+        self.set_timer(self.time(), queue);
         self.change_counts(id, |counts| counts.paused -= pending.events.len() as i64)?;
         self.moment = pending.nominal_start;
         let parsed = pending.events.first().map(Event::parsed).unwrap_or_default();
-        let successor = if skips(function) { None } else { self.first_in(line)? };
+        let successor = if skips(function) { None } else { self.first_in(queue)? };
         let nominal_cancel = successor.map_or(0, |(_, next)| next.nominal_start);
         self.start_pending(function, pending, nominal_cancel, &parsed)
     }
 
-    /// If a line must wait, this sees to its next try. The end of the holder causes one, too.
-    fn may_move(&mut self, function: &Function, line: &Bytes, first: &PendingRun) -> Decided<bool> {
-        let holder = self.holder(&in_table(Table::Singletons, line))?;
+    /// If a queue must wait, this sees to its next try. The end of the holder causes one, too.
+    fn may_move(
+        &mut self,
+        function: &Function,
+        queue: &Bytes,
+        first: &PendingRun,
+    ) -> Decided<bool> {
+        let holder = self.holder(&in_table(Table::Singletons, queue))?;
         if skips(function) {
             let Some(holder) = holder else { return Ok(true) };
             let met_at = first.nominal_start.max(holder.nominal_start) + holder.lateness;
             let due = later(met_at, SKIP_DELAY);
             if due > self.time() {
-                self.set_timer(due, line);
+                self.set_timer(due, queue);
             }
             return Ok(due <= self.time());
         }
-        // A run must know its successor, so the line waits for the end of the backlog.
+        // A run must know its successor, so the queue waits for the end of the backlog.
         if self.backlog_begins(&function.id)? < END_OF_BACKLOG {
-            self.put_off(&function.id, END_OF_BACKLOG + first.nominal_start, line);
+            self.put_off(&function.id, END_OF_BACKLOG + first.nominal_start, queue);
             return Ok(false);
         }
         Ok(holder.is_none_or(|run| !run.cancels_itself && !run.is_rerun_after(first.nominal_start)))
@@ -237,7 +242,7 @@ impl Transaction<'_> {
         let PendingRun { events, nominal_start, counts_id, .. } = pending;
         let receiver = ["function", &function.id];
         let with_id = events.first().filter(|_| counts_id).cloned();
-        // An event with the same id may have been ahead of it in a line.
+        // An event with the same id may have been ahead of it in a queue.
         if let Some(event) = &with_id
             && self.has_started_for_id(receiver, event)?
         {
@@ -319,8 +324,8 @@ impl Transaction<'_> {
     ) -> Decided {
         let row = std::mem::take(&mut run.singleton);
         if run.cancels_itself && !row.is_empty() {
-            // Its line waits for it, also if another run has taken its place.
-            self.set_timer(self.time(), &in_table(Table::SingletonLines, &row));
+            // Its queue waits for it, also if another run has taken its place.
+            self.set_timer(self.time(), &in_table(Table::SingletonQueues, &row));
         }
         if row.is_empty() || self.get::<String>(&row)?.is_none_or(|holder| holder != run_id) {
             return Ok(());
@@ -332,7 +337,7 @@ impl Transaction<'_> {
                 _ => in_table(Table::Windows, &row),
             };
             self.open_window(window, &run.function_id, run.nominal_start, ends);
-            self.set_timer(self.time(), &in_table(Table::SingletonLines, &row));
+            self.set_timer(self.time(), &in_table(Table::SingletonQueues, &row));
         }
         self.remove(row);
         Ok(())

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::answer::{Answer, Failure, Operation, Outcome};
 use super::listed::ERROR_CHARS_MAX;
 use super::state::{CallPhase, ChangeKind, DISCOVERY, Running, Step};
-use super::{attempts, close, request, steps};
+use super::{attempts, close, request, steps, timeouts};
 use crate::events::functions::json::{error_text, wrapped};
 use crate::machine::{Effect, ExecutionState as _, FunctionCall, FunctionOffer};
 use crate::values::formats::function_run::{Call, FailedAttempt};
@@ -67,6 +67,7 @@ pub(super) fn waits_for_app(step: &mut Step<'_>, step_id: &str, why: &str) {
         call.unreachable_since == 0 && state.is_open() && !state.running.contains_key(step_id)
     };
     if let Some(call) = state.stored.calls.get(step_id).filter(is_news).cloned() {
+        timeouts::credit_queue_time(step);
         let (unreachable_since, failure) = (step.time().0, cut(why, ERROR_CHARS_MAX));
         step.change(ChangeKind::Call(Call { unreachable_since, failure, ..call }));
     }
@@ -97,7 +98,8 @@ pub(super) fn advance(step: &mut Step<'_>) {
 
 /// The first call of a run with `cancelOn` needs one, too. The bus gives none if an event has already canceled the run.
 fn needs_grant(start: &Start, is_first: bool) -> bool {
-    start.has_concurrency_limit || is_first && (start.has_throttle || !start.cancel_on.is_empty())
+    start.has_concurrency_limit
+        || is_first && (start.first_call_needs_grant || !start.cancel_on.is_empty())
 }
 
 fn offer(step: &mut Step<'_>, call: Call) {
@@ -128,13 +130,14 @@ pub(super) fn granted(step: &mut Step<'_>, claim: u64) {
     let waiting =
         step.state.stored.calls.values().find(|call| call.claim == claim && !call.is_granted);
     if let Some(call) = waiting.cloned() {
+        timeouts::credit_queue_time(step);
         let turn = step.state.start().throttle_turn;
         let is_first = call.attempt == 0 && step.state.stored.started == 0;
         let grant_expires = match turn > 0 && is_first {
             true => step.time().0.saturating_add(turn).max(step.time().after(GRANT_TIME_MIN).0),
             false => 0,
         };
-        // What has happened while it stood in line is no reply to its step.
+        // What has happened while it was queued is no reply to its step.
         let due = step.time().0;
         step.change(ChangeKind::Call(Call { is_granted: true, grant_expires, due, ..call }));
     }
@@ -184,6 +187,7 @@ pub(super) fn claim(
     {
         step.change(ChangeKind::Started(step.time().0));
     }
+    timeouts::credit_queue_time(step);
     step.state.offered.remove(step_id);
     let running = Running { token, began: step.time(), has_checkpoint: false, is_outdated: false };
     step.state.running.insert(step_id.to_owned(), running);

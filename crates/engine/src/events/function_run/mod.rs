@@ -5,7 +5,7 @@
 //! - [`input`]: the inputs, and what follows each of them. [`calls`]: when the app is called, and again.
 //! - [`request`]: the body of a call. [`answer`]: what the app says. [`steps`]: what its operations do.
 //! - [`attempts`]: those that have failed. [`listed`]: what lists show, and whether it is stuck.
-//! - [`mod@start`], [`close`]: the two ends of a run. [`stub`]: what stays of a cold one.
+//! - [`mod@start`], [`close`]: the two ends of a run. [`timeouts`]: when it takes too long. [`stub`]: what stays of a cold one.
 //! - [`defer`]: functions that start after it. [`annotations`]: its metadata and spans. [`prices`]: what its models cost.
 //! - [`endpoint`]: a run that an HTTP request has started. [`stream`]: what its client reads.
 
@@ -29,6 +29,7 @@ mod state;
 mod steps;
 mod stream;
 mod stub;
+mod timeouts;
 
 pub use self::calls::CALL_TIME_MAX;
 pub use self::input::Input;

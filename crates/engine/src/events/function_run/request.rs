@@ -19,7 +19,7 @@ const NEW_CHAIN_AFTER: Duration = Duration::from_secs(10);
 pub(super) fn depth(state: &State, now: Timestamp) -> u32 {
     let deepest = state.start().events.iter().map(|event| event.depth).max().unwrap_or_default();
     let start = state.started().unwrap_or(now);
-    // The time in a line does not count, or a flood would hide its own cause.
+    // The time in a queue does not count, or a flood would hide its own cause.
     let delay = Timestamp(state.start().not_before()).since(Timestamp(state.stored.created.time));
     if now.since(start) + delay >= NEW_CHAIN_AFTER { 0 } else { deepest.saturating_add(1) }
 }

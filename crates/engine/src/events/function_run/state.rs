@@ -93,16 +93,6 @@ impl State {
         let recorded = Some(Timestamp(self.stored.started)).filter(|time| time.0 > 0);
         recorded.or_else(|| self.running.values().map(|running| running.began).min())
     }
-
-    /// When the run is canceled because it takes too long to start, or to finish.
-    pub(crate) fn timeout(&self) -> Option<Timestamp> {
-        let Stored { created, started, .. } = &self.stored;
-        let (from, span) = match started {
-            0 => (created.time.max(self.start().not_before()), created.start.start_timeout),
-            _ => (*started, created.start.finish_timeout),
-        };
-        (span > 0).then(|| Timestamp(from.saturating_add(span)))
-    }
 }
 
 impl Start {
@@ -157,7 +147,7 @@ impl Journaled for State {
             .then(|| Self::of(id, run_id, Stored::default()))
     }
 
-    fn apply(&mut self, change: &Change, _time: Timestamp) {
+    fn apply(&mut self, change: &Change, now: Timestamp) {
         let stored = &mut self.stored;
         let Some(kind) = change.kind.clone() else { return };
         match kind {
@@ -217,6 +207,10 @@ impl Journaled for State {
                 let start = &mut stored.created.start;
                 start.nominal_cancel = start.nominal_cancel.max(news.nominal_cancel);
                 stored.unmet_waits.extend(news.unmet_waits);
+            }
+            ChangeKind::Queued(span) => {
+                stored.queued += span;
+                stored.queued_until = now.0;
             }
             ChangeKind::Warning(warning) => stored.warnings.push(warning),
             ChangeKind::RequestEnded(has_ended) => stored.has_request_ended = has_ended,

@@ -24,7 +24,7 @@ fn a_damaged_row_is_reported_and_neither_starts_a_run_nor_stops_the_others() {
         world.ask(Request::Pause {
             function_id: "f".to_owned(),
             reason: String::new(),
-            allows_lines: true,
+            allows_queues: true,
         });
         world.send("f", 1, "");
         damage(world, Table::Backlog);

@@ -114,7 +114,7 @@ fn a_higher_limit_or_none_lets_those_that_wait_pass_at_once() {
 }
 
 #[test]
-fn a_priority_moves_a_run_ahead_in_the_line() {
+fn a_priority_moves_a_run_ahead_in_the_queue() {
     let priority = json!({"run": "event.data.key == 'gold' ? 60 : 0"});
     let function =
         json!({"id": "f", "concurrency": 1, "priority": priority, "program": taking(10)});

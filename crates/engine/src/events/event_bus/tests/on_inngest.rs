@@ -51,7 +51,7 @@ fn replay(case: &Case) -> Vec<Start> {
     world.log.iter().map(start).collect()
 }
 
-/// Inngest does not keep the order of a line, so the events and the times are compared apart.
+/// Inngest does not keep the order of a queue, so the events and the times are compared apart.
 fn is_like(ours: &[Start], theirs: &[Start]) -> bool {
     let apart = |starts: &[Start]| {
         let (mut events, mut seconds): (Vec<_>, Vec<_>) = starts.iter().cloned().unzip();

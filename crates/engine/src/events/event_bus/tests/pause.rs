@@ -11,7 +11,7 @@ pub(super) fn pause(world: &mut World) {
     world.ask(Request::Pause {
         function_id: "f".to_owned(),
         reason: String::new(),
-        allows_lines: true,
+        allows_queues: true,
     });
 }
 
@@ -216,7 +216,7 @@ fn each_key_of_a_singleton_works_its_backlog_off_run_by_run() {
 }
 
 #[test]
-fn the_line_of_a_singleton_waits_for_a_second_pause_and_for_a_rerun() {
+fn the_queue_of_a_singleton_waits_for_a_second_pause_and_for_a_rerun() {
     story(&singleton("skip"), |world| {
         backlog_of(world, &["x", "x"]);
         resume(world);

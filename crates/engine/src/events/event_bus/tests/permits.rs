@@ -74,7 +74,7 @@ fn a_late_request_takes_no_permit_away() {
 }
 
 #[test]
-fn a_line_finds_out_that_a_holder_is_gone_or_that_its_limit_has_changed() {
+fn a_queue_finds_out_that_a_holder_is_gone_or_that_its_limit_has_changed() {
     with_rule(&rule(4), |world| {
         ["a", "b", "c", "d", "e", "f"].into_iter().for_each(|id| claim(world, id, 1, "x"));
         world.log.clear();

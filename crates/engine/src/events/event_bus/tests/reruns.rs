@@ -139,7 +139,7 @@ fn a_replay_does_not_cancel_the_open_run_of_a_singleton() {
 }
 
 #[test]
-fn replays_that_stand_in_line_do_not_time_out() {
+fn replays_that_are_queued_do_not_time_out() {
     let (timeouts, program) = (json!({"start": "5s"}), json!([{"id": "a", "takes": 10}]));
     let function = json!({"id": "f", "concurrency": 1, "timeouts": timeouts, "program": program});
     story(&function, |world| {
