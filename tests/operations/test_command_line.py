@@ -316,6 +316,24 @@ def test_a_function_is_paused_and_its_runs_are_canceled(shell, app):
     assert {"PauseFunction", "ResumeFunction", "CancelFunctionRun"} <= set(shell.audited())
 
 
+def test_a_cancel_without_a_filter_reaches_the_events_that_a_pause_holds_back(shell, app):
+    def send(count):
+        [event] = shell.json("event", "send", "paid", '{"sleeps": true}')["ids"]
+        eventually(lambda: shell.json("function", "list")[0]["heldBack"]["paused"] == count)
+        return event
+
+    shell.run("function", "pause", "shop-pay")
+    canceled = send(1)
+    assert "Canceled 1 event that" in shell.run("function", "cancel", "pay", "--yes")[1]
+    spared = send(2)
+    assert "With --yes" in shell.run("function", "cancel", "shop-pay")[1]
+    assert "would cancel 2 events" in shell.run("function", "cancel", "--all", "--dry-run")[1]
+    assert "leaves out 2 events" in shell.run("function", "cancel", "shop-pay", "--name", "paid", "--yes")[1]
+    shell.run("function", "resume", "shop-pay")
+    assert [runs(shell, status, 1)[0]["eventId"] for status in ("canceled", "running")] == [canceled, spared]
+    assert shell.audited().count("CreateCancellation") == 1
+
+
 def test_status_names_each_problem_with_a_command_that_explains_it(shell, secured):
     assert "Nothing needs attention." in shell.text("status", "--check")
     everywhere = Shell(secured.admin.create_key(f"{secured.admin.create_namespace()}:read", "*:read"))

@@ -2,6 +2,7 @@
 //!
 //! [`functions`] lists and finds functions, and [`runs`] lists and shows their runs. This file changes both.
 
+mod backlog;
 mod functions;
 mod runs;
 
@@ -86,7 +87,12 @@ async fn cancel(
     let are_named = !chosen.ids.is_empty() && chosen.ids.iter().all(|id| is_run(id));
     if !are_named || only_stuck || chosen.filter != Filter::default() || chosen.many.dry_run {
         let action = BulkAction { verb: Verb::Cancel.into(), only_stuck, ..Default::default() };
-        return act(session, chosen, action).await;
+        let code = act(session, chosen, action).await?;
+        // A cancellation would also end the runs that a stopped action has spared.
+        if code == ExitCode::SUCCESS && !are_named && !only_stuck {
+            backlog::cancel(session, chosen).await?;
+        }
+        return Ok(code);
     }
     let mut outcomes = Vec::new();
     for id in &chosen.ids {

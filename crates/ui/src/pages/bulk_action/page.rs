@@ -5,7 +5,8 @@ use std::time::Duration;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
-    BulkAction, PreviewBulkActionRequest, PreviewBulkActionResponse, StartBulkActionRequest,
+    BulkAction, ListFunctionsRequest, PreviewBulkActionRequest, PreviewBulkActionResponse,
+    StartBulkActionRequest,
 };
 use proto::temporal::api::enums::v1::BatchOperationState;
 use proto::temporal::api::workflowservice::v1::DescribeBatchOperationRequest;
@@ -97,8 +98,29 @@ async fn count(
     Ok(preview)
 }
 
+/// The events that a pause holds back have no runs yet, so only a cancellation reaches them.
+async fn backlogs(view: &View, asked: &Asked, action: &BulkAction) -> Markup {
+    if asked.act != Act::Cancel || action.only_stuck || !action.ids.is_empty() {
+        return html! {};
+    }
+    let request = ListFunctionsRequest { namespace: view.namespace.clone(), includes_counts: true };
+    let mut functions = view.call(request).await.unwrap_or_default().functions;
+    functions.retain(|it| action.function_id.is_empty() || it.id == action.function_id);
+    html! {
+        @for function in &functions {
+            @if let Some(held) = function.held_back.filter(|held| held.paused > 0) {
+                p {
+                    "This leaves out " (counted(held.paused, "event")) " that the pause of " (function.id) " holds back. "
+                    a href=(view.link(["functions", function.id.as_str(), "cancel"])) { "Cancel runs and events" }
+                }
+            }
+        }
+    }
+}
+
 async fn show(view: &View, asked: &Asked, typed: &Typed) -> Result<Response, Failure> {
     let (action, path) = (asked.action(view)?, asked.path(view));
+    let backlogs = backlogs(view, asked, &action).await;
     let preview = match work_filter::is_readable(view, &asked.values) {
         true => Some(count(view, &action, asked.values.get("page")).await?),
         false => None,
@@ -121,6 +143,7 @@ async fn show(view: &View, asked: &Asked, typed: &Typed) -> Result<Response, Fai
                 (effect(&action))
             }
             (typed.problem())
+            (backlogs)
             @if let Some(count) = preview.as_ref().map(|it| it.left_out_count).filter(|count| *count > 0) {
                 p id="left-out" {
                     "This leaves out " (counted(count, "run")) " whose work another run repeats. "

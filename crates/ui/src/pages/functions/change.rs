@@ -113,7 +113,7 @@ pub(super) async fn confirm_cancel_all(view: View) -> Response {
 async fn cancel_all_form(view: View, typed: Typed) -> Response {
     let open = counted(function(&view).await.running_count, "open run");
     let body = html! {
-        p { "It has " b { (open) } ". The runs that are open now end, and begin no further step. Later events start new runs." }
+        p { "It has " b { (open) } ". The runs that are open now end, and begin no further step. The events that a pause holds back are canceled, too. Later events start new runs." }
         (typed.text("condition", "Only if", "An expression over the event of a run, such as event.data.shop == 'north'. Empty: all."))
     };
     confirmation(&view, &typed, "Cancel open runs", "kill", body).await

@@ -1,0 +1,43 @@
+//! The events that a pause holds back. They have no runs yet, so a bulk action does not find them.
+
+use proto::steadfast::api::v1::{Cancellation, CreateCancellationRequest};
+
+use super::functions;
+use crate::cli::many::ask;
+use crate::cli::page::printable;
+use crate::cli::session::{Session, remark};
+use crate::cli::words::counted;
+use crate::config::calling::Filter;
+use crate::config::function_command::ChosenRuns;
+
+/// Cancels the backlog of the chosen function, or of all, or says why it stays.
+pub(super) async fn cancel(session: &Session<'_>, chosen: &ChosenRuns) -> Result<(), String> {
+    let only = match chosen.ids.first() {
+        Some(typed) => Some(functions::id_of(session, typed).await?),
+        None => None,
+    };
+    for function in functions::all(session, true).await? {
+        let (count, function_id) = (function.held_back.unwrap_or_default().paused, function.id);
+        if count == 0 || only.as_ref().is_some_and(|id| *id != function_id) {
+            continue;
+        }
+        let events = counted(count, "event");
+        let events = printable(&format!("{events} that the pause of {function_id} holds back"));
+        // A regular `--older-than` must not cancel work only because a pause has delayed it.
+        if chosen.filter != Filter::default() {
+            remark(&format!("This leaves out {events}. Without a filter, it leaves out none.\n"));
+        } else if chosen.many.dry_run {
+            remark(&format!("This would cancel {events}.\n"));
+        } else if chosen.many.yes
+            || ask(&format!("cancel {events}, and any that join them before you answer")).is_ok()
+        {
+            let cancellation = Some(Cancellation { function_id, ..Cancellation::default() });
+            let namespace = session.namespace.clone();
+            session.call(CreateCancellationRequest { namespace, cancellation }).await?;
+            remark(&format!("Canceled {events}, and any run of it that was still open.\n"));
+        } else {
+            remark(&format!("This leaves out {events}. With --yes, it leaves out none.\n"));
+        }
+    }
+    Ok(())
+}
