@@ -100,28 +100,64 @@ impl Catalog {
     }
 
     /// The names of the rules that match one of these events, and fail to make a whole workflow id of it. The bus only finds that after its answer.
+    /// After them come the rules for which the search has ended too early, each with a note that says so.
     pub fn failing_rules(&self, events: &[Event], now: Timestamp) -> Vec<String> {
-        let (mut names, mut spent) = (BTreeSet::new(), 0);
+        let (mut failing, mut unchecked, mut spent) = (BTreeSet::new(), BTreeSet::new(), 0);
         for event in events.iter().filter(|event| event.function_id.is_empty()) {
             let parsed = LazyCell::new(|| event.parsed());
             for rule in self.rules_for(&event.name).filter(|rule| rule.workflow_id.is_some()) {
+                let name = rule.given.name.as_str();
+                if failing.contains(&name) {
+                    continue;
+                }
                 if spent > PREVIEW_WORK_MAX {
-                    break;
+                    unchecked.insert(name);
+                    continue;
                 }
                 let (mut work, test) = (Work::at(now), rule.condition.as_ref());
                 if rule.lacks_id(&parsed, &mut work)
                     && test.is_none_or(|test| test.matches(&parsed, &mut work) == Ok(true))
                 {
-                    names.insert(rule.given.name.clone());
+                    failing.insert(name);
                 }
                 spent += work.amount();
             }
         }
-        Vec::from_iter(names)
+        let noted = |name: &str| format!("perhaps {name} (too many events to check them all)");
+        failing.into_iter().map(str::to_owned).chain(unchecked.into_iter().map(noted)).collect()
     }
 
     /// The rules for this name, by their own names. Their conditions are not checked.
     pub(crate) fn rules_for(&self, name: &str) -> impl Iterator<Item = &Arc<Rule>> {
         self.rules.values().filter(move |rule| is_covered(name, &rule.given.event))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::steadfast::api::v1::EventRule;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_rule_that_was_not_checked_for_all_events_is_named() {
+        let rules = ["absent", "long"].map(|field| EventRule {
+            name: field.to_owned(),
+            event: "order".to_owned(),
+            signal: "news".to_owned(),
+            workflow_id: format!("'order-' + event.data.{field}"),
+            ..EventRule::default()
+        });
+        let catalog =
+            Catalog::default().with_rules(rules.map(|it| Arc::new(Rule::new(it).unwrap())));
+        let json = json!({"data": {"long": "x".repeat(PREVIEW_WORK_MAX / 100)}}).to_string();
+        let event = Event { name: "order".to_owned(), json: json.into(), ..Event::default() };
+        let events = vec![event; 200];
+        assert_eq!(catalog.failing_rules(&events[..2], Timestamp(0)), ["absent"]);
+        assert_eq!(
+            catalog.failing_rules(&events, Timestamp(0)),
+            ["absent", "perhaps long (too many events to check them all)"]
+        );
     }
 }
