@@ -158,6 +158,13 @@ async def test_what_only_redis_can_do(scene):
         Queue("two", {"connection": "redis://127.0.0.1:1/2"})
 
 
+async def test_queues_that_differ_only_in_their_host_cause_a_warning(scene, recwarn):
+    for connection in ({"db": 0}, "redis://127.0.0.1:6379/0", "no url", "redis://user:secret@us", {"port": 1}):
+        Queue("hosts", {"connection": connection})
+    named = [str(it.message).partition(" are one queue")[0] for it in recwarn if "one queue" in str(it.message)]
+    assert named == [f"The queues bull:hosts with host localhost:6379 and host {host}" for host in ("us:6379", "localhost:1")]
+
+
 async def test_groups(scene):
     await scene.queue.addBulk([{"name": "n", "data": group, "opts": {"group": {"id": group}}} for group in "aaabb"])
     completed = record(scene.worker(group={"concurrency": 1}), "completed")

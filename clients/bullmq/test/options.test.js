@@ -94,6 +94,24 @@ test('queues that differ only in their database cause a warning', async (t) => {
   assert.match((await warned)[0].message, /with db 1 and db 2 are one queue/);
 });
 
+test('queues that differ only in their host cause a warning, but two spellings of one host do not', (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  const pairs = [
+    [{ host: 'eu' }, { url: 'redis://user:secret@us' }],
+    [{ port: 1 }, { socket: { port: 2 } }],
+    [{ path: '/redis' }, { sentinels: [], name: 'main' }],
+    [{ host: 'EU', port: '6379' }, { url: 'rediss://eu/0' }],
+    [{ db: 0 }, { host: '127.0.0.1' }],
+    [{}, { url: 'no url' }],
+  ];
+  for (const pair of pairs) {
+    const { name, queueOf } = scene(t);
+    for (const connection of pair) queueOf(name, { connection });
+  }
+  const named = mock.calls.map((call) => /with host (.*) and host (.*) are one queue/.exec(call.arguments[0]).slice(1));
+  assert.deepEqual(named, [['eu:6379', 'us:6379'], ['localhost:1', 'localhost:2'], ['/redis', 'main']]);
+});
+
 test('a wrapper around `Date.now` is only a fake clock if it tells another time', (t) => {
   const realNow = Date.now;
   let offset = 0;

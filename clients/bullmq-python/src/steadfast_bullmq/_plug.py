@@ -8,7 +8,6 @@ import gc
 import os
 import warnings
 from typing import Any
-from urllib.parse import urlsplit
 
 import bullmq
 from bullmq import (
@@ -25,6 +24,7 @@ from bullmq import (
     queue_events_producer,
     worker,
 )
+from redis.asyncio.connection import parse_url
 
 from ._backend import SteadfastBackend
 from ._caller import Caller
@@ -44,7 +44,7 @@ def plug_in(server: Server) -> None:
         raise RuntimeError(f"steadfast-bullmq needs bullmq {VERSIONS}x, but the program has {bullmq.__version__}")
     if os.environ.get("STEADFAST_JOBS_ALLOW_REDIS") != "1":
         _refuse_earlier_queues()
-    databases: dict[str, str] = {}
+    databases: dict[str, tuple[str, str]] = {}
 
     def create_backend(name: str, opts: Json | None = None, **connections: bool) -> SteadfastBackend:
         backend = SteadfastBackend(Caller(server), name, {} if opts is None else opts)
@@ -104,16 +104,26 @@ def _refuse_earlier_queues() -> None:
             )
 
 
-def _note_database(databases: dict[str, str], name: str, connection: Any) -> None:
-    """Redis keeps queues with the same name apart if they have different databases. Steadfast has no such thing, and says so."""
+def _database_of(connection: Any) -> tuple[str, str]:
+    """The number and the host, as a warning names them."""
+    pool = getattr(connection, "connection_pool", None)
+    try:
+        given = parse_url(connection) if isinstance(connection, str) else getattr(pool, "connection_kwargs", connection)
+    except ValueError:
+        given = None
+    options: Json = dict(given) if isinstance(given, dict) else {}
+    machine = str(options.get("host") or "localhost").lower()
+    address = f"{'localhost' if machine in ('127.0.0.1', '::1') else machine}:{options.get('port') or 6379}"
+    host = getattr(pool, "service_name", None) or options.get("path") or options.get("unix_socket_path") or address
+    return f"db {options.get('db', 0)}", f"host {host}"
+
+
+def _note_database(databases: dict[str, tuple[str, str]], name: str, connection: Any) -> None:
+    """Redis keeps queues with the same name apart if they have different hosts or databases. Steadfast has no such thing, and says so."""
     if not connection:
         return
-    if isinstance(connection, str):
-        number = urlsplit(connection).path.strip("/") or "0"
-    else:
-        options = getattr(getattr(connection, "connection_pool", None), "connection_kwargs", connection)
-        number = str(options.get("db", 0)) if isinstance(options, dict) else "0"
-    other = databases.setdefault(name, number) if len(databases) < DATABASES_MAX else number
-    if other != number:
-        message = f"The queues {name} with db {other} and db {number} are one queue on Steadfast. Give them different prefixes or namespaces."
+    own = _database_of(connection)
+    other = databases.setdefault(name, own) if len(databases) < DATABASES_MAX else own
+    if differences := [f"{first} and {second}" for first, second in zip(other, own, strict=True) if first != second]:
+        message = f"The queues {name} with {differences[0]} are one queue on Steadfast. Give them different prefixes or namespaces."
         warnings.warn(message, RuntimeWarning, stacklevel=4)

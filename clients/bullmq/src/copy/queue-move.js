@@ -53,6 +53,7 @@ class QueueMove {
       queue.beginNewMove();
     }
     queue.hasOtherSource = moves.some((label) => label !== LABEL + queue.move);
+    if (queue.hasOtherSource) findings.note(queue, 'another Redis database was copied to the same queue. If their jobs must stay apart, give each its own namespace');
     if (queue.record.target && !(await queue.isPaused())) findings.note(queue, 'it was resumed in Redis after an earlier run');
     if (await queue.has('groups')) findings.problem(`what the groups of ${queue.qualified} have`, 'the command cannot read the groups of BullMQ Pro');
   }

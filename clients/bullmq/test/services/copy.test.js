@@ -142,8 +142,9 @@ test('queues of other prefixes and databases are copied when they are named, and
   await redis.set('user:7:id', 'no queue');
   assert.match((await copy()).said, new RegExp(`stay in Redis as they are: app:\\[1\\]:${name}\n`));
   await copy({ prefix: 'app:[1]' });
+  assert.doesNotMatch((await copy()).said, /another Redis database/);
   await redis.select(3);
-  await copy();
+  assert.match((await copy()).said, /another Redis database was copied to the same queue/);
   const copied = [queue, queueOf(name, { prefix: 'app:[1]' }), queueOf('send', { prefix: `bull:${name}` })];
   assert.deepEqual(await Promise.all(copied.map((it) => names(it))), [['same', 'same'], ['prefixed'], ['colon']]);
 });
