@@ -15,8 +15,6 @@ const elapsed = performance.now.bind(performance);
 const LOCK_MS = 30_000;
 /** An answer is fresh for an eighth of the lock, within these bounds. The server waits at least twice as long for the report. */
 const FRESH_MS = { min: 100, max: 1000 };
-/** So many jobs a second get a frame of their own while others are queued. More frames would slow a busy worker down. */
-const OWN_FRAMES = 250;
 
 /** @returns {Promise<void>} Earlier jobs have begun by then, and they may have blocked the thread. */
 const ownTurn = () => new Promise((resolve) => clock.setImmediate(resolve));
@@ -34,7 +32,7 @@ const ownTurn = () => new Promise((resolve) => clock.setImmediate(resolve));
  * @property {string} id
  * @property {string} token
  * @property {number} freshUntil After this time, by `elapsed`, it must renew its lock before it begins.
- * @property {'nothing' | 'begun' | 'untouched'} told What the server has heard of it last.
+ * @property {boolean} isUntouched Whether this worker has marked its lock as untouched.
  */
 
 class HandOver {
@@ -43,8 +41,6 @@ class HandOver {
   #worker;
   /** @type {Map<string, Held>} The jobs that BullMQ has got, and that wait for their handlers. By token. */
   #queued = new Map();
-  /** The budget of `OWN_FRAMES` is spent up to this time. */
-  #spentUntil = -Infinity;
 
   /** @param {Backend} backend */
   constructor(backend) {
@@ -81,7 +77,7 @@ class HandOver {
    */
   async admit(id, token, askedAt, isBusy) {
     /** @type {Held} */
-    const job = { id, token, freshUntil: askedAt + Math.min(Math.max(this.#lockMs / 8, FRESH_MS.min), FRESH_MS.max), told: 'nothing' };
+    const job = { id, token, freshUntil: askedAt + Math.min(Math.max(this.#lockMs / 8, FRESH_MS.min), FRESH_MS.max), isUntouched: false };
     // Otherwise the program has called `getNextJob`, and the job begins when that returns.
     const isGuarded = this.#worker?.isRunning() && token.startsWith(this.#worker.id);
     if (!isGuarded || !isBusy) await ownTurn();
@@ -118,28 +114,17 @@ class HandOver {
     return !this.#backend.closing && elapsed() < job.freshUntil;
   }
 
-  /** From now on, the job can stall. @param {Held} job */
-  #report({ id, token, told }) {
-    if (told === 'begun') return;
+  /** From now on, the job can stall. It shares no frame with the next jobs, because its handler may keep them from beginning. @param {Held} job */
+  #report({ id, token, isUntouched }) {
     // If the lock is lost, the job's own report says so.
-    if (told === 'untouched') this.#backend.call('extend', { locks: [{ id, token }] }).catch(() => undefined);
-    const others = this.#queued.size === 0 || this.#spendFrame() ? [] : [...this.#queued.values()].filter((other) => other.told === 'nothing');
-    for (const other of others) other.told = 'begun';
-    this.#backend.connection.begin([token, ...others.map((other) => other.token)]);
-  }
-
-  /** Whether the budget has had room for a frame. */
-  #spendFrame() {
-    const now = elapsed();
-    if (this.#spentUntil > now) return false;
-    this.#spentUntil = Math.max(this.#spentUntil, now - 1000) + 1000 / OWN_FRAMES;
-    return true;
+    if (isUntouched) this.#backend.call('extend', { locks: [{ id, token }] }).catch(() => undefined);
+    this.#backend.connection.begin([token]);
   }
 
   /** Whether the lock of a job still holds, and is fresh again. @param {Held} job */
   async #renew(job) {
     const locks = [{ id: job.id, token: job.token }];
-    job.told = 'untouched';
+    job.isUntouched = true;
     while (!this.#backend.closing) {
       job.freshUntil = elapsed() + Math.max(this.#lockMs / 2, FRESH_MS.min);
       const lost = await this.#backend.call('extend', { locks, untouched: true }).catch(() => undefined);

@@ -10,6 +10,7 @@ const { join } = require('node:path');
 const { test } = require('node:test');
 const { Job, Queue, Worker } = require('bullmq');
 const { steadfast } = require('..');
+const { HandOver, elapsed } = require('../src/hand-over');
 const { MissedWindow, withTimeWindow } = require('../../../tests/shared/node');
 const { eventually, next, scene, url } = require('./support');
 
@@ -117,6 +118,15 @@ for (const [how, before, ...flags] of [['at its start', 0], ['with its reports',
     for (const { id } of siblings) await assertRanOnce(queue, id);
   });
 }
+
+test('no job is reported before its handler, however many begin in a row', async () => {
+  const [tokens, reported] = [Array.from({ length: 2000 }, (_, index) => `worker:${index}`), []];
+  const handOver = new HandOver({ options: {}, connection: { begin: (begun) => reported.push(...begun) }, call: async () => ({ ids: [] }) });
+  const worker = Object.create({ id: 'worker', isRunning: () => true, processJob: () => reported.splice(0).join() });
+  handOver.guard(worker);
+  await Promise.all(tokens.map((token) => handOver.admit(token, token, elapsed(), true)));
+  assert.deepEqual(await Promise.all(tokens.map((token) => worker.processJob({ id: token }, token))), tokens);
+});
 
 test('a worker that a wrapper hides from the package causes a warning', async (t) => {
   const factory = steadfast({ url });
