@@ -12,7 +12,7 @@ const CONNECTS_TO_REDIS = /[\\/]classes[\\/]redis-connection\.js$/;
 const QUEUE_OF_BULL = /[\\/]bull[\\/]lib[\\/]queue\.js$/;
 const HAS_WORKER = /[\\/]classes[\\/]worker\.js$/;
 
-/** All copies of this package share it, so that the last `preload` counts. @type {{ current?: Preloaded }} */
+/** All copies of this package share it, so that the last `preload` counts, and only one warns. @type {{ current?: Preloaded, watchesRedis?: boolean }} */
 const shared = (/** @type {any} */ (globalThis)[Symbol.for('steadfast-bullmq.preload')] ??= {});
 
 const allowsRedis = () => /^(1|true|yes)$/i.test(process.env.STEADFAST_JOBS_ALLOW_REDIS?.trim() ?? '');
@@ -82,12 +82,10 @@ const isDefault = (factory) => loadedModules().some((it) => CHOOSES_BACKEND.test
 
 const refusesRedis = () => shared.current?.refusesRedis ?? false;
 
-let watchesRedis = false;
-
 /** A default does not reach earlier queues, or other copies of BullMQ. Warns when the first of them uses Redis. @param {Factory} factory */
 function watchRedis(factory) {
-  if (watchesRedis || !isDefault(factory)) return;
-  watchesRedis = true;
+  if (shared.watchesRedis || !isDefault(factory)) return;
+  shared.watchesRedis = true;
   let hasWarned = false;
   forEachModule(({ filename, exports }) => {
     const prototype = CONNECTS_TO_REDIS.test(filename) && exports.RedisConnection?.prototype;

@@ -59,6 +59,14 @@ test('the line warns of a queue that it does not reach, unless Redis is allowed'
   assert.deepEqual(ends.map(({ stderr }) => stderr.includes('A queue uses Redis')), [true, true, false]);
 });
 
+test('two copies of the package warn once', async () => {
+  fs.cpSync(join(PACKAGE, 'src'), join(folder, 'node_modules/twin'), { recursive: true });
+  const use = `new (require('second').Queue)('q', { connection: ${CONNECTION} }).on('error', () => {}).add('job', {}).catch(() => setImmediate(process.exit));`;
+  const steps = [LINE, LINE.replace('steadfast-bullmq', 'twin'), use].map((step) => `setImmediate(() => { ${step} });`);
+  const { stderr } = await run([write('twins.cjs', steps.join(''))]);
+  assert.equal(stderr.match(/A queue uses Redis/g).length, 1);
+});
+
 const PROCESSOR = write(
   'processor.mjs',
   `import { Queue } from 'bullmq';
