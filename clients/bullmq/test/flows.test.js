@@ -101,6 +101,20 @@ test('the error for a shared child names it and its second parent', async (t) =>
   }
 });
 
+test('a completed child that a new flow takes over gives both parents its result, and outlives the first', async (t) => {
+  const { far, farQueue, flow, flows, worker } = twoTags(t);
+  const add = async () => (await flows().add(flow([{ data: 3, opts: { jobId: 'shared' } }]))).job;
+  const resultOf = (parent) => eventually(() => sumUp(parent));
+  worker(sumUp, { queue: far });
+  const first = await add();
+  await resultOf(first);
+  const second = await add();
+  assert.deepEqual([await resultOf(second), await resultOf(first)], [3, 3]);
+  await first.remove();
+  const child = await farQueue.getJob('shared');
+  assert.deepEqual([child.parent.id, child.attemptsStarted, await second.getState()], [second.id, 1, 'waiting']);
+});
+
 test('data and results of several megabytes pass, also to a parent with another tag', async (t) => {
   const { far, flow, flows, worker } = twoTags(t);
   await flows().add(flow([{ data: 'x'.repeat(5 << 20) }]));
