@@ -238,6 +238,32 @@ async def test_a_reset_keeps_the_messages_of_a_client_in_the_workers_process(sit
         assert [it.get("data", "mark") for it in entries] == ["yes", "really?", "mark", "no"]
 
 
+async def test_what_a_dropped_attempt_publishes_after_a_reset_has_the_marked_producer(site):
+    client, id_, streams, done = await Client.connect(site.address), uuid.uuid4().hex, asyncio.Queue(), asyncio.Event()
+
+    @activity.defn
+    async def answer():
+        streams.put_nowait(WorkflowStreamClient.from_within_activity())
+        await done.wait()
+
+    async def publish(stream, text):
+        stream.topic("chat").publish(text)
+        await stream.flush()
+
+    options = {"workflow_runner": UnsandboxedWorkflowRunner(), "debug_mode": True}
+    async with Worker(client, task_queue=id_, workflows=[Answers], activities=[answer], **options):
+        await client.start_workflow(Answers.run, id=id_, task_queue=id_, task_timeout=timedelta(minutes=2))
+        dropped = await streams.get()
+        await publish(dropped, "yes")
+        site.call("ResetWorkflowExecution", workflow_execution={"workflow_id": id_}, workflow_task_finish_event_id=4, request_id=id_)
+        await publish(await streams.get(), "no")
+        await publish(dropped, "in full")
+        entries = await asyncio.to_thread(eventually, lambda: len(found := site.entries(id_)) == 4 and found)
+        done.set()
+    (mark,) = (it for it in entries if it.get("retry"))
+    assert [it["data"] for it in entries if it["producer"] != mark["producer"]] == ["no"]
+
+
 async def test_a_cold_run_with_chunks_is_read(tmp_path):
     store, values = tmp_path / "steadfast.db", [uuid.uuid4().hex * 1000 for _ in range(3)]
     server = Server("--headless", *store_flags(store), *cold_flags(tmp_path / "bucket"))
