@@ -12,7 +12,7 @@ use proto::steadfast::api::v1::{ReadStreamRequest, ReadStreamResponse, StreamAdd
 use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 use uuid::Uuid;
 
-use super::client::Client;
+use super::client::{Client, check_namespace};
 use super::feed::Page;
 use super::position::Position;
 use super::query::Query;
@@ -70,11 +70,7 @@ impl CatchUps {
             Ok::<_, WireError>(join(client, query, first, turn).await)
         };
         let joined = shared.get_or_try_init(make).await?;
-        // Another namespace may have the name by now, and this reader has no role in it.
-        let entry = client.frontend.namespaces.by_name(&client.namespace);
-        if entry.is_none_or(|entry| entry.namespace.id != namespace) {
-            return Err(WireError::namespace_not_found(&client.namespace));
-        }
+        check_namespace(&client.frontend, &client.namespace, namespace)?;
         joined.with_room(client).await
     }
 

@@ -13,6 +13,7 @@ use proto::Request;
 use proto::steadfast::api::v1 as own;
 use tokio::time::Instant;
 use tonic::Code;
+use uuid::Uuid;
 
 use super::{failure, parameters};
 use crate::json_api::forwarded;
@@ -93,6 +94,14 @@ pub(super) async fn call<R: Request>(
     drop(request);
     let (_, reply) = frontend.invoke(STEADFAST_SERVICE, R::METHOD, metadata, message).await;
     R::Response::decode(reply?).map_err(WireError::internal)
+}
+
+/// After a read that readers share: another namespace may have the name by now, and they have no role in it.
+pub(super) fn check_namespace(frontend: &Frontend, name: &str, id: Uuid) -> Result<(), WireError> {
+    match frontend.namespaces.by_name(name) {
+        Some(entry) if entry.namespace.id == id => Ok(()),
+        _ => Err(WireError::namespace_not_found(name)),
+    }
 }
 
 fn refuse_unknown(

@@ -19,7 +19,7 @@ use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 use uuid::Uuid;
 
-use super::client::{Client, call};
+use super::client::{Client, call, check_namespace};
 use super::failure;
 use super::position::BEGINNING;
 use super::view::{Encoded, View};
@@ -236,12 +236,8 @@ impl Feed {
         };
         let request = ReadStreamRequest { offset: offset.to_owned(), ..self.request.clone() };
         let reply = call(&self.frontend, metadata, request).await;
-        // Another namespace may have the name by now, and the readers have no role in it.
-        let name = &self.request.namespace;
-        match self.frontend.namespaces.by_name(name) {
-            Some(entry) if entry.namespace.id == self.namespace => reply,
-            _ => Err(WireError::namespace_not_found(name)),
-        }
+        check_namespace(&self.frontend, &self.request.namespace, self.namespace)?;
+        reply
     }
 }
 

@@ -107,6 +107,7 @@ impl Shards {
         {
             *work = self.work_of(namespace, &view, &producer.id).await?;
             let earlier = work.earlier_ids(&producer.id);
+            // Any of the opening appends may arrive first. For the others, this writes nothing.
             if !earlier.is_empty() {
                 self.undo(namespace, &view, Undo::Producers(earlier)).await?;
             }
