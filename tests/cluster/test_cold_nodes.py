@@ -119,6 +119,7 @@ def test_the_second_site_reads_the_cold_runs_from_its_own_bucket(tmp_path):
         (tmp_path / "lost").rename(tmp_path / "east")
         finished(new.client())
         await_cold(west.url, 2)
+        assert "only just become active" in run("cold", "adopt", "--yes", "--address", new.address)
         run("cold", "purge", "--yes", "--address", new.address)
 
 
@@ -139,7 +140,7 @@ def test_a_take_over_on_a_clone_erases_nothing_while_the_original_works(tmp_path
         west.run("take-over", "--other-site-is-stopped", other_site=alone["--other-site"])
         clone = west.add(flags | alone)
         clone.await_readiness()
-        run("cold", "purge", "--yes", "--address", clone.address)
+        assert "no run is erased now" in run("cold", "purge", "--yes", "--address", clone.address, code=1)
 
         finished(original.client())
         await_trouble(original, "steadfast cold adopt")

@@ -30,6 +30,11 @@ const RENEW_EVERY: Duration = Duration::from_secs(600);
 const CONTESTED_FOR: Duration = Duration::from_secs(24 * 3600);
 const CONTESTED: &str = "the site from which this one has taken over has gone on working, and may need the packs. Stop one of them; \
     this ends a day later, or with `steadfast cold adopt` at the one that stays";
+/// An old site that still works contests within this time after a switch.
+const SETTLED_AFTER: Duration = RENEW_EVERY.saturating_mul(2);
+const UNSETTLED: &str = "this site has only just become active, and the other one may still work and need the packs. This ends \
+    20 minutes after the server has written the switch into all buckets, or with `steadfast cold adopt`. The log names a bucket that \
+    takes no writes";
 
 /// What the database has last written into its buckets.
 #[derive(Clone, PartialEq, Message)]
@@ -42,6 +47,15 @@ struct Claim {
     /// When the counter last grew, in nanoseconds since the epoch.
     #[prost(sfixed64, tag = "3")]
     renewed: i64,
+    /// When it has first seen the last switch of sites, in nanoseconds since the epoch. 0 after an adoption.
+    #[prost(sfixed64, tag = "4")]
+    switched: i64,
+}
+
+impl Claim {
+    fn why_unsettled(&self, now: Timestamp) -> Option<String> {
+        (now.since(Timestamp(self.switched)) < SETTLED_AFTER).then(|| UNSETTLED.to_owned())
+    }
 }
 
 #[derive(PartialEq)]
@@ -92,8 +106,18 @@ impl Cold {
 
     /// Asked before runs are erased. Returns why they must stay although this database is the owner.
     pub(crate) async fn why_not_erase(&self) -> Result<Option<String>, Failure> {
+        // With a longer keep, only packs from before a switch are due until it has settled.
+        if self.settings.keep < SETTLED_AFTER {
+            return self.why_not_purge().await;
+        }
         self.nodes_may_write().await?;
         self.rival(&self.confirm_owner(false).await?).await
+    }
+
+    /// A purge erases without `--cold-keep`, so it also waits until an old site has had the time to contest.
+    pub(crate) async fn why_not_purge(&self) -> Result<Option<String>, Failure> {
+        self.nodes_may_write().await?;
+        self.objection_to_purge(&self.confirm_owner(false).await?).await
     }
 
     /// A repair also takes a bucket that was emptied, if another one names this database.
@@ -121,7 +145,7 @@ impl Cold {
         }
         let mut said = Vec::from_iter(doubts.iter().map(|it| format!("{} {}", it.url, it.cause)));
         if said.is_empty() {
-            said.extend(self.rival(&survey).await?);
+            said.extend(self.objection_to_purge(&survey).await?);
         }
         if !is_dry_run {
             if survey.own.has_counters() {
@@ -131,7 +155,7 @@ impl Cold {
                     .fold(survey.own.adoptions, u64::max);
                 survey.own.adoptions = last.saturating_add(1);
             }
-            survey.own.contested = 0;
+            (survey.own.contested, survey.claim.switched) = (0, 0);
             self.claim(&survey, true).await?;
             let id = Vec::from(first_id_at(self.clock.read().wall()));
             self.tiered().meta_put(vec![(ADOPTED.to_owned(), Some(id.into()))]).await?;
@@ -185,6 +209,9 @@ impl Cold {
         let own = OwnerRecord::new(identity, claim.record.clone().unwrap_or_default());
         let mut survey = Survey { found, own, claim, notes };
         survey.own.contested = survey.owner_records().map(|it| it.contested).max().unwrap_or(0);
+        if survey.claim.record.as_ref().is_some_and(|last| survey.own.has_taken_over_from(last)) {
+            survey.claim.switched = self.clock.now().0;
+        }
         Ok(survey)
     }
 
@@ -210,6 +237,10 @@ impl Cold {
             true => Ok(Some(CONTESTED.to_owned())),
             false => strangers::of_another_writer(self, survey.adopted()).await,
         }
+    }
+
+    async fn objection_to_purge(&self, survey: &Survey) -> Result<Option<String>, Failure> {
+        Ok(self.rival(survey).await?.or_else(|| survey.claim.why_unsettled(self.clock.now())))
     }
 
     async fn doubts(&self, survey: &Survey) -> Result<Vec<Doubt>, Failure> {
@@ -285,7 +316,8 @@ impl Cold {
                 return Err(bucket.away("it does not keep what is written").into());
             }
         }
-        let claim = Claim { record: Some(record), urls: self.sorted_urls(), renewed };
+        let switched = survey.claim.switched;
+        let claim = Claim { record: Some(record), urls: self.sorted_urls(), renewed, switched };
         let mut notes = vec![(CLAIM.to_owned(), Some(claim.encode_to_vec().into()))];
         let may_lack_packs = are_new && !self.totals().await?.is_empty();
         if may_lack_packs {
@@ -305,5 +337,19 @@ impl Cold {
         let mut urls = Vec::from_iter(self.buckets().each().iter().map(|it| it.url().to_owned()));
         urls.sort();
         urls
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_purge_waits_for_twenty_minutes_after_a_switch() {
+        let at = |minutes: i64| Timestamp(minutes * 60_000_000_000);
+        let claim = Claim { switched: at(100).0, ..Claim::default() };
+        let waits = [100, 119, 120].map(|minutes| claim.why_unsettled(at(minutes)).is_some());
+        assert_eq!(waits, [true, true, false]);
+        assert_eq!(Claim::default().why_unsettled(at(100)), None);
     }
 }

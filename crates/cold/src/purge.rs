@@ -92,7 +92,7 @@ impl Cold {
     /// The store or a bucket does not answer, the token is invalid, or this server may not write.
     pub async fn purge(&self, what: &Purge, token: &[u8]) -> Result<Step, WireError> {
         let objection = match token.is_empty() {
-            true => self.why_not_erase().await,
+            true => self.why_not_purge().await,
             false => self.may_write().await.map(|()| None),
         };
         let (mut walk, catalogue) = (Walk::begin(token)?, self.catalogue()?);
