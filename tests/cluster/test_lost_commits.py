@@ -2,11 +2,12 @@
 
 import asyncio
 import subprocess
+import time
 from contextlib import ExitStack
 
 import baskets
 import pytest
-from members import Cluster, patiently
+from members import PATIENCE, Cluster, Relay, patiently
 from own_server import Server, binary
 from postgres import Postgres, program
 from temporalio.client import Client
@@ -91,6 +92,31 @@ async def test_a_promotion_for_a_drill_loses_nothing(pair):
     standby.start()
     node.start()
     node.await_reason(f"127.0.0.1:{cluster.postgres.port} does not answer")
+
+
+def test_no_node_starts_on_the_copy_of_a_drill_although_it_has_all_commits(pair):
+    cluster, standby = pair
+    [node] = cluster.nodes
+    node.child.terminate()
+    assert node.child.wait(PATIENCE) == 0
+    cluster.postgres.catch_up(standby)
+    standby.promote()
+    late = cluster.add()
+    assert late.child.wait(PATIENCE) == 1 and f"127.0.0.1:{standby.port} was promoted" in late.log()
+
+
+def test_a_promoted_host_counts_although_it_connects_more_slowly_than_the_primary(pair):
+    cluster, standby = pair
+
+    def delay_login(sent):
+        if b"user\0postgres\0" in sent:
+            time.sleep(0.5)
+
+    slow = Relay(standby.port, see=delay_login)
+    node = cluster.add({"--store": cluster.url.replace(f":{standby.port}/", f":{slow.port}/") + "&connect_timeout=60"})
+    node.await_readiness()
+    standby.promote()
+    patiently(lambda: f"this node takes no work: 127.0.0.1:{slow.port} was promoted" in node.log())
 
 
 async def test_a_worker_forgets_what_came_after_a_dump(cluster, tmp_path):

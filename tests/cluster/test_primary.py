@@ -7,6 +7,7 @@ import urllib.request
 
 import pytest
 from members import Cluster, patiently
+from own_service import own
 from postgres import Postgres
 
 
@@ -54,6 +55,14 @@ def test_work_leaves_a_frozen_primary_and_never_returns_to_it(pair):
     cluster.postgres = standby
     cluster.await_shares(32, 32)
     patiently(lambda: "an old primary accepts writes" in nodes[1].log())
+
+    def old_primaries():
+        problems = own("DescribeCluster", address=nodes[1].http_address).json.get("problems", [])
+        return [it["subject"] for it in problems if it["reason"] == "TwoPrimaries"]
+
+    assert patiently(old_primaries) == [f"127.0.0.1:{old.port}"]
+    old.crash()
+    patiently(lambda: not old_primaries())
 
 
 def test_a_node_that_dies_after_a_stall_of_the_database_is_replaced_as_soon_as_any(

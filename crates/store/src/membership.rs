@@ -52,6 +52,11 @@ pub trait Membership: Send + Sync {
         None
     }
 
+    /// A host that still accepts writes, although this node uses one that was promoted in its place. It needs no query.
+    fn old_primary(&self) -> Option<String> {
+        None
+    }
+
     /// When the database may last have lost acknowledged commits, in nanoseconds since the epoch. It needs no query. After a
     /// failover, the node knows this before it commits again.
     fn commits_lost_at(&self) -> Option<i64> {

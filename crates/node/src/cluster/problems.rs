@@ -21,10 +21,11 @@ const SETTINGS_DIFFER: &str = "SettingsDiffer";
 const CALLBACK_URL_MISSING: &str = "CallbackUrlMissing";
 const STANDBY_MISSING: &str = "StandbyMissing";
 const STANDBY_LAGGING: &str = "StandbyLagging";
+const TWO_PRIMARIES: &str = "TwoPrimaries";
 /// The alerts find this one in another way, because one server can have it, too.
 const REFUSES_WRITES: &str = "ServerRefusesWrites";
 
-pub const REASONS: [&str; 11] = [
+pub const REASONS: [&str; 12] = [
     NODE_FENCED,
     NODE_UNREACHABLE,
     SHARDS_WITHOUT_OWNER,
@@ -32,6 +33,7 @@ pub const REASONS: [&str; 11] = [
     CALLBACK_URL_MISSING,
     STANDBY_MISSING,
     STANDBY_LAGGING,
+    TWO_PRIMARIES,
     sites::GUARD_RUNS_OUT,
     sites::UNREACHABLE,
     sites::NOT_FOLLOWING,
@@ -125,6 +127,13 @@ pub(super) fn of_own_callback_url(cluster: &DescribeClusterResponse) -> Option<C
     // A tool has no address.
     let serving = cluster.nodes.iter().filter(|node| !node.address.is_empty());
     (serving.count() > 1).then(|| problem(CALLBACK_URL_MISSING, "", summary.to_owned(), advice))
+}
+
+pub(super) fn of_old_primary(host: &str) -> ClusterProblem {
+    let summary = format!("A promoted database is in use, but {host} still accepts writes.");
+    let advice = "Each may have commits that the other lacks. Do not discard the promoted one, even if it was meant for a drill. \
+        Stop the old primary, or make it a standby with pg_rewind.";
+    critical(problem(TWO_PRIMARIES, host, summary, advice))
 }
 
 /// One for each name.

@@ -75,6 +75,9 @@ impl Node {
         fences_since: Timestamp,
     ) -> Vec<ClusterProblem> {
         let mut all = problems::of(cluster, self.different_settings(), fences_since);
+        if let Some(host) = self.peers.as_ref().and_then(|peers| peers.membership.old_primary()) {
+            all.insert(0, problems::of_old_primary(&host));
+        }
         if self.callback_url_is_own && self.nexus.endpoints.has_external() {
             all.extend(problems::of_own_callback_url(cluster));
         }

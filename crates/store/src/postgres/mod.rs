@@ -89,6 +89,7 @@ pub struct PostgresStore {
     durability: Durability,
     is_new: bool,
     location: String,
+    host_names: Vec<String>,
 }
 
 impl PostgresStore {
@@ -138,6 +139,7 @@ impl PostgresStore {
             durability,
             is_new,
             location: address.to_string(),
+            host_names: address.hosts().map(|(host, _)| address.host_name(host)).collect(),
         })
     }
 
@@ -251,6 +253,10 @@ impl Membership for PostgresStore {
 
     fn sites(&self) -> Option<Report> {
         self.status.standing.report()
+    }
+
+    fn old_primary(&self) -> Option<String> {
+        self.host_names.get(self.status.primary.predecessor()?).cloned()
     }
 
     fn commits_lost_at(&self) -> Option<i64> {

@@ -123,6 +123,15 @@ impl Primary {
         lock(&self.present).values().filter(is_rival).map(|it| it.host).collect()
     }
 
+    /// A host that accepts writes on an earlier timeline. An answer from before the choice may be the last one of a dead host.
+    pub(super) fn predecessor(&self) -> Option<usize> {
+        let known = self.chosen().answer?;
+        let is_old = |it: &&Answer| {
+            it.role == Role::Writable && choice::is_newer(&known, it) && it.answered > known.asked
+        };
+        lock(&self.present).values().find(is_old).map(|it| it.host)
+    }
+
     /// Whether this process has a writer, and no statement hangs.
     fn has_sound_writer(&self) -> bool {
         self.alarm.receiver_count() > 0 && *self.hanging.borrow() == 0

@@ -175,7 +175,10 @@ fn may_leave(old: &Answer, new: &Answer, known: Option<&Answer>, evidence: &Evid
     let have_nodes_moved = of_new.sighting.is_some_and(|it| it.timeline == new.server.timeline);
     let commits_on_old =
         known.is_some_and(|known| known.server == old.server) && !of_old.is_blocked;
-    of_old.is_all_in(of_new)
+    // Nothing has failed, so the promotion may be a drill, whose database is thrown away with all that nodes write there.
+    let is_sound =
+        !of_old.is_blocked && of_old.sighting.is_some_and(|it| it.started == old.server.started);
+    of_old.is_all_in(of_new) && !is_sound
         || have_nodes_moved && !commits_on_old && !was_used_longer(of_old, of_new)
 }
 
@@ -280,6 +283,7 @@ mod tests {
         let busy =
             |commits| Usage { members: Some(1), commits, last_commit: Some(1000), ..stopped(1) };
         let blocked = |commits| Usage { is_blocked: true, ..busy(commits) };
+        let up_since = |started| Usage { work: Some(1), ..seen(1, started, 1) };
         let moved = Usage { last_commit: Some(1000), ..seen(2, 1, 0) };
         for (of_old, of_new, known, choice) in [
             (busy(9), busy(8), None, diverged),
@@ -289,6 +293,11 @@ mod tests {
             (blocked(9), busy(8), Some(&old), diverged),
             (stopped(1), stopped(1), None, Ok(1)),
             (stopped(2), stopped(1), None, diverged),
+            // The old primary has run without a break, or has restarted.
+            (up_since(0), up_since(0), None, diverged),
+            (up_since(9), up_since(9), None, Ok(1)),
+            (Usage { is_blocked: true, ..up_since(0) }, up_since(0), None, Ok(1)),
+            (up_since(0), moved, None, Ok(1)),
             (busy(9), moved, None, Ok(1)),
             (busy(9), moved, Some(&old), diverged),
             (blocked(9), moved, Some(&old), Ok(1)),
