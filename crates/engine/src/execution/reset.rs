@@ -143,7 +143,7 @@ impl Reset {
             record.changes.retain(|it| !matches!(it.kind, Some(ChangeKind::ActivityHeartbeat(_))));
             self.input.base.push(record);
         } else {
-            let events = workflow::taken_over(&record.history, &self.input.request)?;
+            let events = workflow::taken_over(history.events, &self.input.request)?;
             self.taken_over += events.iter().map(HistoryEvent::encoded_len).sum::<usize>();
             self.input.successors.extend(events);
         }

@@ -42,10 +42,13 @@ impl Transaction<'_> {
         let own_end = self.time().saturating_add(run.lateness.saturating_mul(DECAY));
         for key in run.gates.iter().map(|used| Table::Gates.row(&used.gate)) {
             let Some(gate) = self.get::<Gate>(&key)? else { continue };
-            if run.lateness > 0 {
-                self.put(key, &Gate { grace_ends: gate.grace_ends.max(own_end), ..gate });
-            } else if gate.grace_ends > 0 && gate.waiting == 0 {
-                self.put(key, &Gate { grace_ends: 0, ..gate });
+            let grace_ends = match run.lateness > 0 {
+                true => gate.grace_ends.max(own_end),
+                false if gate.waiting == 0 => 0,
+                false => gate.grace_ends,
+            };
+            if grace_ends != gate.grace_ends {
+                self.put(key, &Gate { grace_ends, ..gate });
             }
         }
         Ok(())

@@ -160,16 +160,15 @@ fn open(
     Ok(NewRun { state, copied, record, effects })
 }
 
-/// The events of an encoded `History` that a reset takes over from a run that continued the one that is reset.
+/// The events that a reset takes over from a run that continued the one that is reset.
 ///
 /// # Errors
-/// When it does not decode, or the request says nothing that is known of what to take over.
+/// The request says nothing that is known of what to take over.
 pub(crate) fn taken_over(
-    history: &Bytes,
+    mut events: Vec<HistoryEvent>,
     request: &ResetWorkflowExecutionRequest,
 ) -> Result<Vec<HistoryEvent>, Rejection> {
     let excluded = excluded(request)?;
-    let mut events = decode(history)?;
     events.retain(|event| is_taken_over(event, &excluded));
     Ok(events)
 }

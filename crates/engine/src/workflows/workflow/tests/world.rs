@@ -7,7 +7,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use prost::Message as _;
 use proto::temporal::api::enums::v1::{TaskQueueType, WorkflowExecutionStatus};
-use proto::temporal::api::history::v1::History;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
 use uuid::Uuid;
@@ -333,8 +332,7 @@ impl World {
         let mut successors = Vec::new();
         for run in &chain[1..] {
             let events = self.runs[*run].audit.history.clone();
-            let history = History { events }.encode_to_vec().into();
-            match workflow::taken_over(&history, &request) {
+            match workflow::taken_over(events, &request) {
                 Ok(events) => successors.extend(events),
                 Err(rejection) => return Ok(Err(rejection)),
             }
