@@ -68,7 +68,9 @@ impl Shards {
 
     /// If the transaction is not durable, no caller learns about the epochs that it has opened, so they are taken back.
     pub(crate) fn end_transaction(&mut self, is_durable: bool) {
-        Arc::make_mut(&mut self.all).extend(self.opened.drain(..).rev().filter(|_| !is_durable));
+        for (number, before) in self.opened.drain(..).rev().filter(|_| !is_durable) {
+            Arc::make_mut(&mut self.all).insert(number, before);
+        }
     }
 
     /// Refuses a batch of another epoch, and one that contradicts what is stored.
@@ -191,6 +193,7 @@ mod tests {
         let before = shards.clone();
         let batch = Batch { shard: 1, epoch: 7, writes: Vec::new(), audit: Vec::new() };
         shards.admit(&batch, |_| None).unwrap();
+        shards.end_transaction(true);
         assert!(Arc::ptr_eq(&shards.all, &before.all));
         shards.fail(&batch, &StoreError::Closed);
         assert!(before.is_writable(1) && !shards.is_writable(1));
