@@ -96,6 +96,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use uuid::Uuid;
 
+pub use self::activity::reset_activity::RETRIER;
 pub use self::authorization::is_about_role;
 pub use self::cluster::describe_cluster::DescribeNode;
 pub use self::cold_store::RecallMode;

@@ -55,7 +55,7 @@ pub use membership::{Membership, View};
 pub use memory::{MemoryStore, is_listed};
 pub use model::{
     AttributeValue, Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, NewRecord, Page,
-    RecordRange, Row, RowQuery, Snapshot, Stats, Wake, WakeCursor, Write,
+    REMOVING_KIND, RecordRange, Row, RowQuery, Snapshot, Stats, Wake, WakeCursor, Write,
 };
 pub use postgres::site::{NotJoined, SiteGate, SiteReader, Sites, TakeOver, lost, survey};
 pub use postgres::{

@@ -12,6 +12,9 @@ use uuid::Uuid;
 use crate::audit::AuditEntry;
 use filter::SearchAttributeType;
 
+/// The kind of execution that removes many jobs or runs. It records its targets before it frees any room, so it may write on a full disk.
+pub const REMOVING_KIND: u8 = 4;
+
 /// The key of an execution: one run of one id of one kind in one namespace. Cheap to clone.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ExecutionKey {

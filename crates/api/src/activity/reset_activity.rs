@@ -9,7 +9,7 @@ use super::command;
 use crate::{Call, Metadata, WireError, api};
 
 /// As the name of a client or the identity in a request, it makes a reset only retry. A user of Temporal's command line can set the latter.
-pub(crate) const RETRIER: &str = "steadfast-retry";
+pub const RETRIER: &str = "steadfast-retry";
 
 /// Whether the caller means a reset as "Retry now". Temporal's clients expect that a reset also interrupts an attempt.
 pub(crate) fn only_retries(metadata: &Metadata, identity: &str) -> bool {

@@ -14,6 +14,9 @@ use store::{Column, Filter};
 use crate::activity::reset_activity;
 use crate::{Call, Frontend, WireError, api, validate};
 
+// The store and the engine do not know each other.
+const _: () = assert!(Kind::BatchOperation.number() == store::REMOVING_KIND);
+
 /// When this returns, the operation will be carried out, even if this process dies.
 pub(crate) async fn handle(
     Call { frontend, mut request, namespace, metadata }: Call<api::StartBatchOperationRequest>,

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use api::RETRIER;
 use proto::steadfast::api::v1::{Action, ActionKind};
 
 use super::page::is_unprintable;
@@ -54,7 +55,7 @@ pub(super) fn command(action: &Action, target: &Target) -> Option<String> {
     let line = match action.kind() {
         // The next attempt may begin before the user acts. With this identity, the server does not interrupt it.
         ActionKind::RetryActivity => {
-            Line::new("activity reset --identity steadfast-retry").flags(activity)
+            Line::new("activity reset").flags([("--identity", RETRIER)]).flags(activity)
         }
         ActionKind::ChangeActivityOptions => Line::new("activity update-options")
             .flags(activity)

@@ -17,7 +17,7 @@ use super::disk;
 use super::open::{RESERVE, beside, remove_reserve};
 use super::row::unsigned;
 use crate::item::Item;
-use crate::model::Write;
+use crate::model::{REMOVING_KIND, Write};
 use crate::packs::change::PackChange;
 
 /// The room of the WAL is an eighth of the disk, and at most this. The margin is half of it. Both can take a full redo log.
@@ -32,8 +32,6 @@ const HEADROOM: u64 = 64 << 10;
 const SCARCE: u64 = 16 << 20;
 /// With less free room, the file keeps its name. So no other program takes its room while the server is stopped.
 const NAMED_BELOW: u64 = 1 << 30;
-/// The kind of execution that removes many jobs or runs. It records its targets before it frees any room.
-const BATCH_OPERATION: u8 = 4;
 
 pub(super) struct Reserve {
     database: PathBuf,
@@ -48,7 +46,7 @@ pub(super) struct Reserve {
 
 /// Whether an item may use a part of the margin.
 pub(super) fn leads_to_room(item: &Item) -> bool {
-    let may_remove = |write: &Write| write.key.kind == BATCH_OPERATION;
+    let may_remove = |write: &Write| write.key.kind == REMOVING_KIND;
     frees_room(item)
         || matches!(item, Item::Commit { batch, .. } if batch.writes.iter().any(may_remove))
 }
