@@ -83,8 +83,12 @@ def test_a_copy_without_its_redo_log_is_an_alert_until_the_original_is_restored(
     database, copy = tmp_path / "app.db", tmp_path / "copy.db"
     with serving("-f", database, killed=True) as server:
         (scene := Scene(server.client)).start()
-        while not Path(f"{database}-redo").exists():
+
+        def has_redo_log():
             scene.signal()
+            return Path(f"{database}-redo").exists()
+
+        eventually(has_redo_log, every=0)
     with closing(sqlite3.connect(database)) as source, closing(sqlite3.connect(copy)) as target:
         source.backup(target)
     with ColdServer(tmp_path, store=copy, cold=False) as server:

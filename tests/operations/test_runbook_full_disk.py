@@ -3,6 +3,7 @@
 import os
 import resource
 import subprocess
+import sys
 from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import urlencode
@@ -46,6 +47,13 @@ def disk(tmp_path):
         subprocess.run(["umount", "--lazy", disk.place], check=True)
 
 
+def run_in_mount_namespace(case, folder):
+    """Runs a case of this file where any user can mount a disk."""
+    assert "INSIDE_MOUNT_NAMESPACE" not in os.environ, "no tmpfs can be mounted, even in a user namespace"
+    command = [sys.executable, "-m", "pytest", f"{__file__}::{case}", "--basetemp", folder]
+    subprocess.run(["unshare", "--user", "--map-root-user", "--mount", *command], env=os.environ | {"INSIDE_MOUNT_NAMESPACE": "1"}, check=True)
+
+
 def start_until_refused(trial, name):
     """Starts workflows that nobody works on, until not even the smallest change fits. Returns how many were accepted."""
     headers = {"Authorization": f"Bearer {trial.key('write')}"}
@@ -83,6 +91,10 @@ def pages_link_to_the_runbook(trial):
 
 @pytest.mark.parametrize("kind", ["jobs", "workflows"])
 def test_a_removal_of_many_frees_a_full_disk(tmp_path, disk, kind):
+    # No reserve helps against a limit on the size of files.
+    if not disk.is_mounted:
+        run_in_mount_namespace(f"test_a_removal_of_many_frees_a_full_disk[{kind}]", tmp_path / "inside")
+        return
     with ColdServer(tmp_path, store=disk.place / "full.db", cold=False) as server:
 
         def post(path, body):
@@ -98,8 +110,6 @@ def test_a_removal_of_many_frees_a_full_disk(tmp_path, disk, kind):
         assert {add() for _ in range(10)} == {200}
         disk.fill(server.child.pid)
         eventually(lambda: add() == 503, every=0.001)
-        # No reserve helps against a limit on the size of files. A mounted disk stays full.
-        disk.room_was_made(server.child.pid)
         if kind == "jobs":
             assert "Removed" in server.run("job", "drain", "emails", "--yes")
         else:

@@ -57,7 +57,7 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run --server pytest tests/sdk/python -n 4 --dist worksteal -m 'needs or slow' -k 'not (large_payloads and nodes)'"),
     suite("ui", Ci, Test, &[LINUX, CHROMIUM, TEMPORAL, OPENSSL],
         "tests/prepare samples && tests/run --server node --test --test-concurrency=2 tests/ui/tests/*.test.js"),
-    suite("operations", Ci, Test, &[LINUX, POSTGRES, TEMPORAL, OPENSSL, PROMETHEUS, SEAWEEDFS, CURL, JQ, SQLITE],
+    suite("operations", Ci, Test, &[LINUX, POSTGRES, TEMPORAL, OPENSSL, PROMETHEUS, SEAWEEDFS, CURL, JQ, SQLITE, USER_NAMESPACES],
         "tests/run pytest tests/operations -n 4 --dist worksteal -k 'not test_runbook_ or full_disk'"),
     suite("nodes", Ci, Test, &[LINUX, POSTGRES, OPENSSL, PGBOUNCER, HAPROXY],
         "tests/run pytest tests/cluster -n 3 --dist worksteal"),
