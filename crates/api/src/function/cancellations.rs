@@ -4,7 +4,7 @@ use engine::events::event_bus::{Request, read};
 use engine::events::functions::{Expression, Variables, id_bits};
 use proto::steadfast::api::v1 as own;
 
-use super::ask_bus;
+use super::{ask_bus, check_registered};
 use crate::{Call, WireError};
 
 pub(crate) async fn create(
@@ -12,10 +12,7 @@ pub(crate) async fn create(
 ) -> Result<own::CreateCancellationResponse, WireError> {
     let asked = request.cancellation.unwrap_or_default();
     Expression::optional(&asked.condition, Variables::Event).map_err(WireError::invalid)?;
-    if frontend.node.functions.apps.catalogs.of(namespace.id).function(&asked.function_id).is_none()
-    {
-        return Err(WireError::not_found("No app has registered this function."));
-    }
+    check_registered(&frontend, &namespace, &asked.function_id).await?;
     Ok(own::CreateCancellationResponse {
         cancellation: ask_bus(&frontend, &namespace, Request::Cancel(asked)).await?.cancellation,
     })
