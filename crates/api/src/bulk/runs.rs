@@ -50,8 +50,8 @@ impl Selection {
 
     pub(super) async fn check_function(&self) -> Result<(), WireError> {
         let id = &self.action.function_id;
-        let catalog = self.calls.frontend.node.functions.apps.catalogs.of(self.calls.namespace.id);
-        if id.is_empty() || catalog.function(id).is_some() {
+        let apps = &self.calls.frontend.node.functions.apps;
+        if id.is_empty() || apps.have_function(self.calls.namespace.id, id).await? {
             return Ok(());
         }
         let name = prose::cut(id, 200);

@@ -41,26 +41,12 @@ fn check_signing_key(
     }
 }
 
-/// Whether an app has this function. This node may not have heard of it yet, so it asks the database before it says no.
-async fn is_registered(
-    frontend: &Frontend,
-    namespace: &Namespace,
-    function_id: &str,
-) -> Result<bool, WireError> {
-    let catalogs = &frontend.node.functions.apps.catalogs;
-    let is_known = || catalogs.of(namespace.id).function(function_id).is_some();
-    if !is_known() {
-        frontend.node.registries.catch_up().await?;
-    }
-    Ok(is_known())
-}
-
 async fn check_registered(
     frontend: &Frontend,
     namespace: &Namespace,
     function_id: &str,
 ) -> Result<(), WireError> {
-    match is_registered(frontend, namespace, function_id).await? {
+    match frontend.node.functions.apps.have_function(namespace.id, function_id).await? {
         true => Ok(()),
         false => Err(WireError::not_found("No app has registered this function.")),
     }

@@ -11,8 +11,8 @@ use proto::steadfast::api::v1::function_step::Kind as StepKind;
 use proto::steadfast::api::v1::{FunctionRun, FunctionRunStatus as Status, FunctionStep};
 use tonic::Code;
 
+use super::ask_bus;
 use super::function_runs::described;
-use super::{ask_bus, is_registered};
 use crate::{Call, Frontend, WireError};
 
 /// A function may invoke itself without an end.
@@ -32,7 +32,7 @@ pub(crate) async fn handle(
             "Only a new request runs a durable endpoint again.",
         ));
     }
-    if !is_registered(&frontend, &namespace, &run.function_id).await? {
+    if !frontend.node.functions.apps.have_function(namespace.id, &run.function_id).await? {
         return Err(WireError::failed_precondition("The app no longer has this function."));
     }
     let invocations = Vec::from_iter(failed_invocations(&run));

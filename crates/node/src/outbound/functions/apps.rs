@@ -120,6 +120,15 @@ impl Apps {
         self.apps.get(&key(namespace, name))
     }
 
+    /// Another node may just have registered the function, so this asks the store before it says no.
+    pub async fn have_function(&self, namespace: Uuid, id: &str) -> Result<bool, StoreError> {
+        let is_known = || self.catalogs.of(namespace).function(id).is_some();
+        if !is_known() {
+            Box::pin(self.apps.catch_up()).await?;
+        }
+        Ok(is_known())
+    }
+
     /// By name.
     pub fn list(&self, namespace: Uuid) -> Vec<Arc<Registered>> {
         self.apps.entries().below(&key(namespace, "")).map(|(_, app)| Arc::clone(app)).collect()

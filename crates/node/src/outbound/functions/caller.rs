@@ -171,6 +171,9 @@ impl Caller {
             let invocation = Invocation { run_id: &key.id, offer, token, call };
             return self.call_over_http(key.namespace, &url, &signing_key, invocation).await;
         }
+        if let Err(error) = functions.apps.have_function(key.namespace, &offer.function_id).await {
+            return Outcome::Unreachable(format!("its functions cannot be read: {error}")).into();
+        }
         let catalog = functions.apps.catalogs.of(key.namespace);
         let found = catalog.function(&offer.function_id).and_then(|function| {
             Some((function, functions.apps.get(key.namespace, &function.app)?))
