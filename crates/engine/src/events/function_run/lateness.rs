@@ -74,7 +74,10 @@ impl State {
             return 0;
         };
         let first_call = self.started().map_or(closed.time, |time| time.0);
-        closed.time - self.lateness_since(first_call)
+        // The bus compares this with its own times, and its clock may be ahead by more than the run is late.
+        let after_work = self.start().nominal_start + (closed.time - first_call).max(0);
+        let awaited = self.stored.steps.values().filter_map(awaited_event);
+        awaited.fold(after_work, i64::max).max(closed.time - self.lateness_since(first_call))
     }
 
     /// When the run has had as much time as the next event of its singleton would have left it.
@@ -91,5 +94,46 @@ impl State {
         };
         let is_idle = self.stored.calls.is_empty() && self.open_steps().all(lasts);
         Some(Timestamp(if is_idle { nominal } else { due }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use uuid::Uuid;
+
+    use super::*;
+    use crate::values::formats::function_run::{StepEnded, Stored};
+
+    /// By the clock of the bus, it was due at 1000. By its own, it has run for 30.
+    fn late_run(first_call: i64) -> State {
+        let mut run = State::of("run".into(), Uuid::nil(), Stored::default());
+        run.stored.created.start.nominal_start = 1000;
+        run.stored.started = first_call;
+        run.stored.closed.get_or_insert_default().time = first_call + 30;
+        run
+    }
+
+    #[test]
+    fn a_late_run_lasts_equally_long_by_any_clock() {
+        for first_call in [100, 990, 1000, 5000] {
+            assert_eq!(late_run(first_call).nominal_end(), 1030, "{first_call}");
+        }
+    }
+
+    #[test]
+    fn a_late_run_never_ends_before_an_event_that_it_has_awaited() {
+        for (first_call, expected) in [(100, 1200), (1100, 1200), (5000, 1220)] {
+            let mut run = late_run(first_call);
+            let ended =
+                StepEnded { source_id: "event".to_owned(), time: 1200, ..StepEnded::default() };
+            let wait = FunctionStep {
+                kind: StepKind::WaitForEvent.into(),
+                begin_time: first_call + 10,
+                ended: Some(ended),
+                ..FunctionStep::default()
+            };
+            run.stored.steps.insert("wait".to_owned(), wait);
+            assert_eq!(run.nominal_end(), expected, "{first_call}");
+        }
     }
 }
