@@ -332,6 +332,8 @@ impl Transaction<'_> {
         }
         if self.is_behind(&run.function_id)? {
             let ends = if nominal_end > 0 { nominal_end } else { self.time() - run.lateness };
+            // The run's clock may be ahead, and it must skip no event that comes after its end.
+            let ends = ends.min(self.time());
             let window = match run.lateness {
                 0 => timely_window(&row, ends),
                 _ => in_table(Table::Windows, &row),
