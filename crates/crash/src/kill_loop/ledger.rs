@@ -48,6 +48,8 @@ pub(super) struct Facts {
     /// The attempts of them that workers got, by run id and number: the nonce, and whether the server has acknowledged
     /// the completion.
     pub(super) standalone_attempts: BTreeMap<(String, i32), (String, bool)>,
+    /// The ids of those whose start was sent more than once.
+    pub(super) standalone_repeats: HashSet<String>,
     /// Descriptions of the server's errors.
     pub(super) findings: Vec<String>,
     /// The number of all errors.

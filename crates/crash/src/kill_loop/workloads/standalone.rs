@@ -57,7 +57,10 @@ async fn start(context: &Context, id: &str, once: bool) -> bool {
         retry_policy: retry(i32::from(once)),
         ..Default::default()
     };
-    let (answer, _) = context.call_until_answered(&request).await;
+    let (answer, repeated) = context.call_until_answered(&request).await;
+    if repeated {
+        context.ledger.facts().standalone_repeats.insert(id.to_owned());
+    }
     match answer {
         Ok(answer) => {
             context.ledger.acknowledged("standalone activities started");
@@ -228,11 +231,14 @@ pub(super) async fn verify(context: &Context) -> Result<(), Error> {
         request.next_page_token = page.next_page_token;
     }
     let activities = context.ledger.facts().standalone.clone();
+    let repeats = context.ledger.facts().standalone_repeats.clone();
     for (id, (run_id, expected_end)) in &activities {
         let runs: Vec<_> = there.iter().filter(|(other, ..)| other == id).collect();
         let is_well = match expected_end {
             ExpectedEnd::Planned => runs.len() == 1 && runs[0].1 == *run_id && !runs[0].2,
             ExpectedEnd::Unknown | ExpectedEnd::Terminated => runs.len() <= 1,
+            // An unanswered try may arrive after the deletion has erased its request id, and start another run.
+            ExpectedEnd::Deleted if repeats.contains(id) => runs.iter().all(|run| run.1 != *run_id),
             ExpectedEnd::Deleted => runs.is_empty(),
         };
         if !is_well {
