@@ -93,7 +93,7 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run pytest bench -ra -p no:cacheprovider"),
     // On a busy machine, a debug build takes longer for such a payload than its lease lasts.
     suite("large-payloads", Ci, Exclusive, &[POSTGRES],
-        "tests/run --server pytest tests/sdk/python/test_large_payloads.py -k nodes"),
+        "tests/run --server pytest tests/sdk/python -k 'large_payloads and nodes'"),
 
     suite("rust-nightly", Nightly, CargoTest, &[LINUX, POSTGRES],
         "cargo test --workspace --no-fail-fast --tests -- --ignored nightly::"),
