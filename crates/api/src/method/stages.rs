@@ -10,6 +10,7 @@ use node::peers::Peers;
 use node::registry::namespaces::Entry;
 use telemetry::call_context::CallContext;
 use telemetry::metrics::CountedCall;
+use tokio::task::JoinError;
 use uuid::Uuid;
 
 use super::{Admission, Method, Requests};
@@ -312,5 +313,22 @@ async fn to_end(permit: Permit<Changer>, answering: Answering) -> Result<Bytes, 
         drop(permit);
         result
     });
-    change.await.unwrap_or_else(|_| Err(panicked()))
+    change.await.unwrap_or_else(|error| Err(unfinished(&error)))
+}
+
+/// A node that stops or starts again cancels its tasks. Their callers should try another node.
+fn unfinished(error: &JoinError) -> WireError {
+    if error.is_cancelled() { CallError::stopping().into() } else { panicked() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_canceled_change_is_unavailable() {
+        let change = tokio::spawn(std::future::pending::<()>());
+        change.abort();
+        assert_eq!(unfinished(&change.await.unwrap_err()).code, tonic::Code::Unavailable);
+    }
 }
