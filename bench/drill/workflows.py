@@ -17,9 +17,14 @@ from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 TIMEOUT = timedelta(seconds=3)
 
 
+def report(line: str) -> None:
+    """Makes one write, because threads of the SDK log to the same pipe."""
+    os.write(sys.stdout.fileno(), f"{line}\n".encode())
+
+
 @activity.defn
 async def work(number: int) -> None:
-    print("ran", number, activity.info().workflow_run_id, activity.info().attempt, flush=True)
+    report(f"ran {number} {activity.info().workflow_run_id} {activity.info().attempt}")
 
 
 @workflow.defn
@@ -42,7 +47,8 @@ async def order(client: Client, number: int) -> None:
                     )
             is_started = True
             await client.get_workflow_handle(name).result()
-            return print("done", number, flush=True)
+            report(f"done {number}")
+            return
         except RPCError as error:
             print(name, error, file=sys.stderr, flush=True)
             await asyncio.sleep(0.1)
