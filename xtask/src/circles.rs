@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use crate::layers::may_use_in_engine;
 
 /// Crates that are only checked directly in `src`. All others are checked at every level.
-const SHALLOW: &[&str] = &["crates/loadgen", "crates/sim", "crates/ui", "crates/ui-kit"];
+const SHALLOW: &[&str] = &["test-crates/loadgen", "test-crates/sim", "crates/ui"];
 
 /// `["workflow", "state"]`; the crate itself is empty.
 type Module = Vec<String>;

@@ -4,30 +4,34 @@ use std::path::Path;
 
 /// The arrows of the map, by the names that manifests give the crates. A crate may use all that its arrows reach.
 const CRATES: &[(&str, &[&str])] = &[
+    ("steadfast", &["server", "crontab"]),
     ("server", &["http-port", "transfer"]),
+    ("crontab", &["client", "due-times"]),
     ("http-port", &["api", "ui", "mcp"]),
     ("api", &["access", "cold"]),
     ("access", &["node"]),
     ("transfer", &["node", "cold", "client"]),
-    ("cold", &["net"]),
-    ("node", &["telemetry", "peers"]),
-    ("peers", &["net"]),
-    ("telemetry", &["net"]),
-    ("net", &["base"]),
-    ("base", &["chunks"]),
+    ("cold", &["rpc", "chunks"]),
+    ("node", &["telemetry", "peers", "chunks"]),
+    ("peers", &["rpc"]),
+    ("telemetry", &["rpc"]),
+    ("rpc", &["net", "clock"]),
+    ("clock", &["base", "engine", "store"]),
+    ("net", &["base", "tls-trust"]),
+    ("base", &["proto", "text"]),
     ("chunks", &["engine", "store"]),
-    ("engine", &["sdks", "filter"]),
-    ("store", &["filter", "trust"]),
-    ("mcp", &["prose", "runbooks"]),
-    ("ui", &["ui-kit"]),
-    ("ui-kit", &["sdks", "runbooks"]),
+    ("engine", &["sdk-failures", "due-times", "filter"]),
+    ("store", &["filter", "tls-trust"]),
+    ("mcp", &["base", "client", "runbooks"]),
+    ("ui", &["base", "client", "sdk-failures", "runbooks", "due-times"]),
     ("runbooks", &["proto"]),
-    ("sdks", &["proto", "prose"]),
-    ("client", &["proto", "trust"]),
-    ("trust", &[]),
+    ("due-times", &["proto", "text"]),
+    ("sdk-failures", &["proto", "text"]),
+    ("client", &["proto", "tls-trust"]),
+    ("tls-trust", &[]),
     ("proto", &[]),
-    ("prose", &[]),
-    ("filter", &["prose"]),
+    ("text", &[]),
+    ("filter", &["text"]),
 ];
 
 /// From the bottom. A layer may only use those in earlier rows.
@@ -50,10 +54,7 @@ fn reaches(from: &str, to: &str) -> bool {
 }
 
 fn name_of(folder: &Path) -> &str {
-    match folder.file_name().and_then(|name| name.to_str()).unwrap_or_default() {
-        "http" => "http-port",
-        name => name,
-    }
+    folder.file_name().and_then(|name| name.to_str()).unwrap_or_default()
 }
 
 /// Checks the dependencies of the crate in `folder`, and the first comments of its parts.
@@ -109,17 +110,22 @@ mod tests {
     fn a_crate_only_uses_those_below_it() {
         let manifest =
             "node = { workspace = true }\ntokio.workspace = true\naccess.workspace = true";
-        assert_eq!(faults("http", manifest, &[]), [""; 0]);
+        assert_eq!(faults("http-port", manifest, &[]), [""; 0]);
         assert_eq!(faults("transfer", manifest, &[]), ["transfer: transfer may not use access"]);
         assert_eq!(faults("ui", manifest, &[]).len(), 2);
-        assert!(!reaches("node", "cold") && !reaches("cold", "node") && !reaches("ui-kit", "ui"));
+        assert!(!reaches("node", "cold") && !reaches("cold", "node"));
+    }
+
+    #[test]
+    fn the_foundations_know_neither_engine_nor_store() {
+        assert!(!reaches("net", "engine") && !reaches("net", "store") && reaches("net", "base"));
     }
 
     #[test]
     fn a_folder_says_what_it_may_use() {
-        let files = [("net/src/a/mod.rs", "//! May use `b`."), ("net/src/b/mod.rs", "//! B.")];
-        let [fault] = &faults("net", "", &files)[..] else { panic!("not one fault") };
-        assert!(fault.starts_with("net/src/b/mod.rs"));
+        let files = [("rpc/src/a/mod.rs", "//! May use `b`."), ("rpc/src/b/mod.rs", "//! B.")];
+        let [fault] = &faults("rpc", "", &files)[..] else { panic!("not one fault") };
+        assert!(fault.starts_with("rpc/src/b/mod.rs"));
     }
 
     #[test]

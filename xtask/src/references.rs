@@ -1,5 +1,5 @@
-//! Checks that references to documentation exist: `docs/<page>.md#<heading>` anywhere in the source, and relative links
-//! in Markdown files.
+//! Checks that references exist: `docs/<page>.md#<heading>` anywhere in the source, relative links in Markdown files, and
+//! the source files that the pages about internals name.
 
 use std::fs;
 use std::path::Path;
@@ -20,6 +20,11 @@ pub(crate) fn check(file: &Path, text: &str, faults: &mut Vec<String>) {
         }
         for link in links(line).filter(|to| is_markdown && !resolves(to, file, folder)) {
             fault(format!("the link to {link} is broken"));
+        }
+        if file.starts_with("./docs/internals") {
+            for source in sources(line).filter(|source| is_missing(source)) {
+                fault(format!("{source} does not exist"));
+            }
         }
         if has_numbered_reference(line) {
             fault("refer to a heading, as in docs/reference/behaviour.md#queries".to_owned());
@@ -43,6 +48,20 @@ fn links(line: &str) -> impl Iterator<Item = &str> {
         .skip(1)
         .filter_map(|rest| rest.split(')').next())
         .filter(|to| !to.contains(':'))
+}
+
+/// The files and folders that a line names as code, such as `node/shard/` or `api/service.rs: serve`.
+fn sources(line: &str) -> impl Iterator<Item = &str> {
+    let code = line.split('`').skip(1).step_by(2);
+    let paths = code.filter_map(|code| code.split(':').next());
+    paths.filter(|path| path.ends_with(".rs") || path.ends_with('/'))
+}
+
+/// Whether a path begins with the name of a crate, and that crate's `src` lacks the rest.
+fn is_missing(source: &str) -> bool {
+    let Some((name, rest)) = source.split_once('/') else { return false };
+    let src = Path::new("crates").join(name).join("src");
+    src.is_dir() && !src.join(rest).exists()
 }
 
 fn has_numbered_reference(line: &str) -> bool {
@@ -96,5 +115,7 @@ mod tests {
         );
         let line = "[a](b.md#c), [d](#e) and [f](https://x.org/g)";
         assert_eq!(links(line).collect::<Vec<_>>(), ["b.md#c", "#e"]);
+        let line = "`api/service.rs: serve` calls `node/shard/`, not `a/b` or c/d.rs.";
+        assert_eq!(sources(line).collect::<Vec<_>>(), ["api/service.rs", "node/shard/"]);
     }
 }

@@ -24,7 +24,8 @@ const LINES_MAX: usize = 700;
 
 pub(crate) fn check() -> Result<(), String> {
     let mut faults = Vec::new();
-    for folder in folders(Path::new("crates")).into_iter().chain([PathBuf::from("xtask")]) {
+    let crates = ["crates", "test-crates"].into_iter().flat_map(|root| folders(Path::new(root)));
+    for folder in crates.chain([PathBuf::from("xtask")]) {
         let files = files(&folder, &["rs", "proto"]);
         let texts = files.iter().map(|file| read(file)).collect::<Result<Vec<_>, _>>()?;
         let sources: Vec<_> =

@@ -1,9 +1,9 @@
 //! The keys of apps: event keys and signing keys (docs/guides/functions.md#keys). They are API keys with a purpose, and only work on the
 //! paths that look for them.
 
-use base::clock::wall_time;
 use base::digest::{Digest, hex};
 use base::secret::{Secret, random_bytes};
+use clock::wall_time;
 use engine::values::rejection::Rejection;
 use node::outbound::functions::without_key_prefix;
 use proto::steadfast::api::v1::KeyPurpose;

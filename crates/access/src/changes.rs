@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use base::digest::Digest;
-use base::names::is_invisible;
 use base::secret::Secret;
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
 use node::registry::Write;
+use text::invisible::is_invisible;
 use uuid::Uuid;
 
 use super::accounts::{Account, Accounts, Record, StoredGrant};

@@ -4,14 +4,14 @@
 
 use std::sync::Arc;
 
-use base::clock::wall_time;
 use base::digest::Digest;
-use base::error::WireError;
+use clock::wall_time;
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
 use http::HeaderValue;
 use node::outbound::callback_tokens::CallbackTokens;
 use node::registry::{Registries, Registry};
+use rpc::error::WireError;
 use store::StoreError;
 use uuid::Uuid;
 
@@ -22,6 +22,7 @@ use super::jwt::{JwtOptions, Token, Tokens};
 use super::passwords::Passwords;
 use super::principal::{Principal, Unknown};
 use super::revision::{Revision, Revisions};
+use super::setting_error::SettingError;
 use super::stream_tokens::StreamTokens;
 
 const BEARER: &str = "Bearer ";
@@ -87,6 +88,12 @@ pub enum OpenError {
     Setting(String),
 }
 
+impl From<SettingError> for OpenError {
+    fn from(error: SettingError) -> Self {
+        Self::Setting(error.to_string())
+    }
+}
+
 impl AccessControl {
     /// Without options, every caller may do everything.
     pub async fn open(
@@ -102,11 +109,7 @@ impl AccessControl {
         let mut control = Self { accounts, passwords, revisions, stream_tokens, on: None };
         if let Some(options) = options {
             let tokens = match options.jwt.clone() {
-                Some(jwt) => Some(
-                    Tokens::open(jwt, Arc::clone(&control.revisions))
-                        .await
-                        .map_err(OpenError::Setting)?,
-                ),
+                Some(jwt) => Some(Tokens::open(jwt, Arc::clone(&control.revisions)).await?),
                 None => None,
             };
             control.on =

@@ -5,17 +5,18 @@ use std::time::Duration;
 
 use base::digest::Digest;
 use base::hash::HashMap;
-use base::names::is_invisible;
 use engine::values::time::Timestamp;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Validation, decode, decode_header};
 use node::registry::namespaces::SYSTEM_NAMESPACE;
 use regex_lite::Regex;
 use serde_json::Value;
+use text::invisible::is_invisible;
 
 use super::key_set::{KeySet, Signer};
 use super::principal::{Grant, Place, Unknown, parse_role};
 use super::revision::Revisions;
+use super::setting_error::SettingError;
 use super::signatures;
 
 /// How far the provider's clock may be ahead, in seconds. The end of a token has no such allowance.
@@ -171,22 +172,20 @@ pub(crate) struct ClaimMapper {
 
 impl ClaimMapper {
     /// # Errors
-    /// In words, if the regular expression cannot be used.
-    pub(crate) fn new(names: ClaimNames, permissions_regex: Option<&str>) -> Result<Self, String> {
+    /// If the regular expression cannot be used.
+    pub(crate) fn new(
+        names: ClaimNames,
+        permissions_regex: Option<&str>,
+    ) -> Result<Self, SettingError> {
         let compile = |pattern: &str| {
-            let regex = Regex::new(pattern).map_err(|error| error.to_string())?;
+            let regex = Regex::new(pattern)?;
             let has = |group| regex.capture_names().any(|name| name == Some(group));
             match has("namespace") && has("role") {
                 true => Ok(regex),
-                false => Err("it needs the groups (?P<namespace>...) and (?P<role>...)".to_owned()),
+                false => Err(SettingError::RegexGroups),
             }
         };
-        let regex = permissions_regex.map(compile).transpose();
-        Ok(Self {
-            names,
-            permissions_regex: regex
-                .map_err(|cause| format!("--jwt-permissions-regex: {cause}"))?,
-        })
+        Ok(Self { names, permissions_regex: permissions_regex.map(compile).transpose()? })
     }
 
     /// Entries that name no role are ignored.
@@ -248,11 +247,11 @@ impl Tokens {
     /// Reads the keys. A provider that does not answer is only logged, because API keys must work without it.
     ///
     /// # Errors
-    /// In words, if a setting or a file is wrong.
+    /// If a setting or a file is wrong.
     pub(crate) async fn open(
         options: JwtOptions,
         revisions: Arc<Revisions>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, SettingError> {
         let regex = options.permissions_regex.as_deref();
         let mapper = ClaimMapper::new(options.claims.clone(), regex)?;
         let keys = KeySet::with_listener(&options.keys, move || revisions.advance());
@@ -265,7 +264,7 @@ impl Tokens {
         }
         for error in keys.read().await {
             if error.is_file() {
-                return Err(format!("--jwt-keys: {error}"));
+                return Err(SettingError::Keys(Box::new(error)));
             }
             tracing::warn!("{error}; {}", error.consequence());
         }

@@ -9,12 +9,12 @@ use base::hosts::is_protected;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use http::Uri;
 use http::header::LOCATION;
+use http::{StatusCode, Uri};
 use http_body_util::Full;
 use jsonwebtoken::jwk::{Jwk, PublicKeyUse};
 use jsonwebtoken::{AlgorithmFamily, DecodingKey};
-use net::web_client::WebClient;
+use net::web_client::{SendError, WebClient};
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::{Instant, timeout};
@@ -106,8 +106,34 @@ struct Source {
 #[error("the keys for tokens cannot be read from {address}: {cause}")]
 pub(crate) struct Unreadable {
     address: String,
-    cause: String,
+    cause: KeysError,
     was_read_before: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum KeysError {
+    #[error("no answer within {READ_TIME:?}")]
+    Timeout,
+    #[error(transparent)]
+    File(#[from] std::io::Error),
+    #[error(transparent)]
+    Task(#[from] tokio::task::JoinError),
+    #[error(transparent)]
+    Address(#[from] http::uri::InvalidUri),
+    #[error(transparent)]
+    Request(#[from] http::Error),
+    #[error(transparent)]
+    Send(#[from] SendError),
+    #[error("the answer is {0}")]
+    Status(StatusCode),
+    #[error("it redirects more than {REDIRECTS_MAX} times")]
+    TooManyRedirects,
+    #[error("it redirects to {0}, which has no TLS")]
+    UnprotectedRedirect(String),
+    #[error("it redirects to {0}; give the whole address instead")]
+    PartialRedirect(String),
+    #[error("it is not a JSON Web Key Set, such as {{\"keys\": [...]}}")]
+    NoKeySet,
 }
 
 impl Unreadable {
@@ -217,7 +243,7 @@ impl KeySet {
         }
         let text = timeout(READ_TIME, self.fetch(&source.address)).await;
         *last = Some(Instant::now());
-        let text = text.unwrap_or_else(|_| Err(format!("no answer within {READ_TIME:?}")));
+        let text = text.unwrap_or(Err(KeysError::Timeout));
         let keys = text.and_then(|text| parse(&text));
         let known = source.keys.load_full();
         let keys = keys.map_err(|cause| Unreadable {
@@ -242,32 +268,31 @@ impl KeySet {
         Ok(())
     }
 
-    async fn fetch(&self, address: &str) -> Result<Bytes, String> {
+    async fn fetch(&self, address: &str) -> Result<Bytes, KeysError> {
         if !is_url(address) {
             let path = address.strip_prefix("file://").unwrap_or(address).to_owned();
             let read = tokio::task::spawn_blocking(move || std::fs::read(path)).await;
-            let read = read.map_err(|error| error.to_string())?;
-            return read.map(Bytes::from).map_err(|error| error.to_string());
+            return Ok(read??.into());
         }
-        let mut address = address.parse::<Uri>().map_err(|error| error.to_string())?;
+        let mut address = address.parse::<Uri>()?;
         for _ in 0..=REDIRECTS_MAX {
             // Some providers refuse a request without this header.
             let request = http::Request::get(&address).header("user-agent", "steadfast");
-            let request = request.body(Full::default()).map_err(|error| error.to_string())?;
+            let request = request.body(Full::default())?;
             let answer = self.web.fetch(request, SIZE_MAX).await?;
             let status = answer.status();
             match answer.headers().get(LOCATION).and_then(|location| location.to_str().ok()) {
                 _ if status.is_success() => return Ok(answer.into_body().to_bytes()),
                 Some(location) if status.is_redirection() => address = follow(&address, location)?,
-                _ => return Err(format!("the answer is {status}")),
+                _ => return Err(KeysError::Status(status)),
             }
         }
-        Err(format!("it redirects more than {REDIRECTS_MAX} times"))
+        Err(KeysError::TooManyRedirects)
     }
 }
 
 /// The address to which a redirect leads. Whoever can change its answer can make tokens, so it must be as safe as the first.
-fn follow(from: &Uri, location: &str) -> Result<Uri, String> {
+fn follow(from: &Uri, location: &str) -> Result<Uri, KeysError> {
     let origin = from.scheme().zip(from.authority());
     let to = match origin.filter(|_| location.starts_with('/') && !location.starts_with("//")) {
         Some((scheme, host)) => format!("{scheme}://{host}{location}"),
@@ -275,19 +300,18 @@ fn follow(from: &Uri, location: &str) -> Result<Uri, String> {
     };
     match to.parse::<Uri>().ok().filter(|_| is_url(&to)) {
         Some(to) if is_protected(&to) || !is_protected(from) => Ok(to),
-        Some(_) => Err(format!("it redirects to {location}, which has no TLS")),
-        None => Err(format!("it redirects to {location}; give the whole address instead")),
+        Some(_) => Err(KeysError::UnprotectedRedirect(location.to_owned())),
+        None => Err(KeysError::PartialRedirect(location.to_owned())),
     }
 }
 
 /// The public keys for signatures. Providers also list keys for encryption, and of kinds that this server does not know.
-fn parse(text: &[u8]) -> Result<Vec<Listed>, String> {
+fn parse(text: &[u8]) -> Result<Vec<Listed>, KeysError> {
     #[derive(Deserialize)]
     struct Set {
         keys: Vec<Value>,
     }
-    let set: Set = serde_json::from_slice(text)
-        .map_err(|_| "it is not a JSON Web Key Set, such as {\"keys\": [...]}".to_owned())?;
+    let set: Set = serde_json::from_slice(text).map_err(|_| KeysError::NoKeySet)?;
     let signs = |Listed { jwk: key, .. }: &Listed| {
         key.common.public_key_use.as_ref().is_none_or(|purpose| *purpose == PublicKeyUse::Signature)
             && DecodingKey::from_jwk(key).is_ok_and(|key| key.family() != AlgorithmFamily::Hmac)

@@ -23,6 +23,7 @@ mod last_uses;
 mod passwords;
 mod principal;
 mod revision;
+mod setting_error;
 pub mod sign_in;
 mod signatures;
 mod stream_tokens;

@@ -28,6 +28,7 @@ pub enum About<'r> {
     TaskQueue(&'r str),
     JobQueue(&'r str),
     Stream(&'r own::StreamAddress),
+    Recurring(&'r own::RecurringKey),
     /// A principal, whose name is `kind` and `name` together. The call concerns its roles in `namespace`, or in all
     /// namespaces if that is empty.
     Principal {
@@ -47,6 +48,7 @@ impl Display for About<'_> {
             Self::TaskQueue(name) => write!(formatter, "task queue {name}"),
             Self::JobQueue(name) => write!(formatter, "job queue {name}"),
             Self::Stream(address) => write!(formatter, "Stream {}", streams::path(address)),
+            Self::Recurring(key) => write!(formatter, "{:?} {}", key.kind(), key.id),
             Self::Principal { kind, name, .. } => write!(formatter, "{kind}{name}"),
             Self::Endpoint(name) => write!(formatter, "Nexus endpoint {name}"),
         }
@@ -164,6 +166,10 @@ pub(crate) fn explained(request: &ExplainExecutionRequest) -> About<'_> {
         "" => any_activity_id(request),
         _ => schedule_id(request),
     }
+}
+
+pub(crate) fn changed_work(request: &own::ChangeRecurringWorkRequest) -> About<'_> {
+    request.key.as_ref().map_or(About::Nothing, About::Recurring)
 }
 
 /// The workflow that the first of several operations starts.

@@ -5,12 +5,12 @@
 use std::sync::Arc;
 
 use access::Target;
-use base::error::WireError;
 use engine::Namespace;
 use engine::values::rejection::Rejection;
 use node::registry::namespaces::Entry;
 use proto::temporal::api::enums::v1::NamespaceState;
 use proto::temporal::api::errordetails::v1::NamespaceInvalidStateFailure;
+use rpc::error::WireError;
 use uuid::Uuid;
 
 use super::about::About;

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use access::sign_in::SessionId;
 use access::{Credential, Principal, Revision};
-use base::error::WireError;
 use engine::Namespace;
 use engine::routing::matching::Rank;
 use http::HeaderMap;
-use net::connections::ClientConnection;
 use proto::temporal::api::errordetails::v1::{
     ClientVersionNotSupportedFailure, ServerVersionNotSupportedFailure,
 };
+use rpc::connections::ClientConnection;
+use rpc::error::WireError;
 use smol_str::SmolStr;
 use telemetry::traces::{CallTrace, TraceParent};
 use tokio::time::Instant;

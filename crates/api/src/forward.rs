@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Credential, Grant, Place, Principal, Role};
-use base::error::{Redirect, WireError};
 use bytes::Bytes;
 use engine::routing::matching::{Rank, Steal};
-use net::connections::ClientConnection;
-use net::wire;
 use node::peers::{Kind, PeerRequest, Peers, TransportError, id_of};
 use prost::Message;
+use rpc::connections::ClientConnection;
+use rpc::error::{Redirect, WireError};
+use rpc::frames;
 use store::Member;
 use telemetry::traces::TraceParent;
 use tokio::time::{Instant, timeout};
@@ -98,6 +98,15 @@ pub struct ForwardedAnswer {
     is_misrouted: bool,
 }
 
+/// Why a call has not reached the owner of its shard.
+#[derive(Debug, thiserror::Error)]
+enum NotForwarded {
+    #[error("the shard of the execution is moving to another node; try again")]
+    ShardMoves,
+    #[error("the node of the execution, {node}, cannot be reached: {why}")]
+    Unreachable { node: String, why: String },
+}
+
 impl PeerRequest for ForwardedCall {
     const KIND: Kind = Kind::ForwardedCall;
     type Response = ForwardedAnswer;
@@ -134,7 +143,7 @@ impl Forwarding<'_> {
             deadline - MARGIN.min(deadline.saturating_duration_since(Instant::now()) / 2)
         });
         // Only the pauses count. A long poll may have waited at the owner for a minute before its shard moves.
-        let mut patience = WAIT_MAX;
+        let mut wait_left = WAIT_MAX;
         let (mut pause, mut changes) = (PAUSE.0, self.peers.changes());
         loop {
             match error.redirect.as_deref().copied() {
@@ -158,12 +167,12 @@ impl Forwarding<'_> {
                     };
                     let now = Instant::now();
                     let left = last_attempt
-                        .map_or(patience, |at| patience.min(at.saturating_duration_since(now)));
+                        .map_or(wait_left, |at| wait_left.min(at.saturating_duration_since(now)));
                     if left.is_zero() {
-                        return Err(WireError::unavailable(why));
+                        return Err(WireError::unavailable(why.to_string()));
                     }
                     let has_changed = timeout(left.min(pause), changes.next()).await.is_ok();
-                    patience = patience.saturating_sub(now.elapsed());
+                    wait_left = wait_left.saturating_sub(now.elapsed());
                     // The announcement of a move may have been lost.
                     if pause * 2 == PAUSE.1 {
                         drop(self.peers.membership.look());
@@ -180,23 +189,25 @@ impl Forwarding<'_> {
     }
 
     /// The outer error says why the call has not been carried out yet.
-    async fn to_owner(&self, shard: u32) -> Result<Result<Bytes, WireError>, String> {
-        let moves = || "the shard of the execution is moving to another node; try again".to_owned();
+    async fn to_owner(&self, shard: u32) -> Result<Result<Bytes, WireError>, NotForwarded> {
         let view = self.peers.view();
-        let owner =
-            view.owner(shard).filter(|owner| owner.id != self.peers.id).ok_or_else(moves)?;
-        let unreachable = |why: &str| {
-            format!("the node of the execution, {}, cannot be reached: {why}", owner.name)
+        let owner = view
+            .owner(shard)
+            .filter(|owner| owner.id != self.peers.id)
+            .ok_or(NotForwarded::ShardMoves)?;
+        let unreachable = |why: &str| NotForwarded::Unreachable {
+            node: owner.name.to_string(),
+            why: why.to_owned(),
         };
         if self.peers.is_silent(owner.id) {
             return Err(unreachable("it does not answer"));
         }
         match self.peers.ask(owner, &self.request(None)).await {
-            Ok(answer) if answer.is_misrouted => Err(moves()),
+            Ok(answer) if answer.is_misrouted => Err(NotForwarded::ShardMoves),
             Ok(answer) => Ok(answer.into_result()),
             // Only the client may repeat a change that may have happened.
             Err(TransportError::Broken(why)) if !self.rule.is_repeatable => {
-                Ok(Err(WireError::unavailable(unreachable(&why))))
+                Ok(Err(WireError::unavailable(unreachable(&why).to_string())))
             }
             Err(error) => Err(unreachable(&error.to_string())),
         }
@@ -217,7 +228,7 @@ impl Forwarding<'_> {
         let node = node.filter(|node| !self.peers.is_silent(node.id))?;
         let reply =
             self.peers.ask(node, &self.request(best_other)).await.ok()?.into_result().ok()?;
-        (!wire::unframe(reply.clone()).is_empty()).then_some(reply)
+        (!frames::unframe(reply.clone()).is_empty()).then_some(reply)
     }
 
     /// Has all other nodes carry the call out, too.

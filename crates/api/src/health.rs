@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::error::WireError;
 use bytes::Bytes;
 use futures_util::stream::{self, Stream};
 use http::{Request, Response};
 use hyper::body::Incoming;
-use net::connections::Connection;
-use net::wire;
 use proto::grpc::health::v1::health_check_response::ServingStatus;
 use proto::grpc::health::v1::{HealthCheckRequest, HealthCheckResponse};
+use rpc::connections::Connection;
+use rpc::error::WireError;
+use rpc::frames;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use tonic::Code;
@@ -25,20 +25,20 @@ use super::{Frontend, Metadata, reply};
 
 const SERVICES: [&str; 3] = ["", WORKFLOW_SERVICE, OPERATOR_SERVICE];
 /// How often a watched status is checked. The stop of the server is reported at once.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// All watchers share a check that is not older than this, so that many of them cost no more than one.
-const LOOK_AGE_MAX: Duration = Duration::from_secs(1);
+const CHECK_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// The last check for watchers, and its time.
 #[derive(Default)]
-pub(crate) struct LastLook(Mutex<Option<(Instant, HealthCheckResponse)>>);
+pub(crate) struct LastCheck(Mutex<Option<(Instant, HealthCheckResponse)>>);
 
-impl LastLook {
+impl LastCheck {
     async fn status(&self, frontend: &Arc<Frontend>) -> HealthCheckResponse {
         // The lock is held during the check, so that others wait for it instead of checking, too.
         let mut last = self.0.lock().await;
         if let Some((at, status)) = *last
-            && at.elapsed() < LOOK_AGE_MAX
+            && at.elapsed() < CHECK_AGE_MAX
             && !*frontend.stopping.borrow()
         {
             return status;
@@ -65,18 +65,19 @@ pub(crate) async fn serve(
 ) -> Response<ReplyBody> {
     let read = message_to_service(&frontend, (&metadata, HEALTH), &connection, request).await;
     // The request of List is empty.
-    let service = match read.and_then(|(message, _)| wire::decode::<HealthCheckRequest>(message)) {
+    let service = match read.and_then(|(message, _)| frames::decode::<HealthCheckRequest>(message))
+    {
         Ok(request) => request.service,
         Err(error) => return failure(&error),
     };
     let known = SERVICES.contains(&service.as_str());
     match method.as_str() {
-        "Check" if known => success(wire::frame(&status(&frontend).await)),
+        "Check" if known => success(frames::frame(&status(&frontend).await)),
         "Check" => failure(&WireError::new(Code::NotFound, "unknown service")),
         "List" => {
             let status = status(&frontend).await;
             let statuses = SERVICES.map(|service| (service.to_owned(), status));
-            success(wire::frame(&HealthListResponse { statuses: statuses.into() }))
+            success(frames::frame(&HealthListResponse { statuses: statuses.into() }))
         }
         "Watch" => reply::stream(watch(frontend, known)),
         _ => failure(&WireError::unimplemented(format!(
@@ -107,13 +108,13 @@ pub(crate) fn watch(frontend: Arc<Frontend>, known: bool) -> impl Stream<Item = 
                     HealthCheckResponse { status: ServingStatus::ServiceUnknown.into() }
                 };
                 if last != Some(status) {
-                    return Some((wire::frame(&status), Some(status)));
+                    return Some((frames::frame(&status), Some(status)));
                 }
                 if is_last {
                     return None;
                 }
                 let stops = stopping.wait_for(|stopping| *stopping);
-                if let Ok(Err(_)) = tokio::time::timeout(LOOK_EVERY, stops).await {
+                if let Ok(Err(_)) = tokio::time::timeout(CHECK_EVERY, stops).await {
                     // Nothing is left that could stop the server, so it no longer runs.
                     return None;
                 }

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use base::error::CallError;
 use engine::Namespace;
 use engine::execution::{ExecutionState, Kind};
+use futures_util::future::BoxFuture;
 use node::outbound::functions::connect::Need;
 use node::peers::{self, PeerRequest, id_of};
 use node::registry::namespaces::NamespaceById as _;
 use prost::Message;
+use rpc::error::CallError;
 use uuid::Uuid;
 
 use crate::Frontend;
@@ -82,14 +83,19 @@ impl Frontend {
         }
     }
 
-    pub async fn answer_is_open(&self, IsOpen { namespace, kind, id }: IsOpen) -> IsOpenAnswer {
-        let namespace = self.namespaces.namespace_by_id(id_of(&namespace)).known();
-        let kind = u8::try_from(kind).ok().and_then(Kind::of);
-        let answer = match namespace.zip(kind) {
-            Some((namespace, kind)) => self.is_open_here(&namespace, kind, &id).await.ok(),
-            None => None,
-        };
-        answer.unwrap_or(IsOpenAnswer { is_unknown: true, ..IsOpenAnswer::default() })
+    pub fn answer_is_open(
+        &self,
+        IsOpen { namespace, kind, id }: IsOpen,
+    ) -> BoxFuture<'_, IsOpenAnswer> {
+        Box::pin(async move {
+            let namespace = self.namespaces.namespace_by_id(id_of(&namespace)).known();
+            let kind = u8::try_from(kind).ok().and_then(Kind::of);
+            let answer = match namespace.zip(kind) {
+                Some((namespace, kind)) => self.is_open_here(&namespace, kind, &id).await.ok(),
+                None => None,
+            };
+            answer.unwrap_or(IsOpenAnswer { is_unknown: true, ..IsOpenAnswer::default() })
+        })
     }
 
     async fn is_open_here(
@@ -98,8 +104,9 @@ impl Frontend {
         kind: Kind,
         id: &str,
     ) -> Result<IsOpenAnswer, CallError> {
-        let look = |state: &dyn ExecutionState| state.is_open();
-        let is_open = match self.node.shards.read_outline(namespace, kind, id, None, look).await {
+        let extract = |state: &dyn ExecutionState| state.is_open();
+        let is_open = match self.node.shards.read_outline(namespace, kind, id, None, extract).await
+        {
             // It does not exist.
             Err(CallError::Rejected(_)) => false,
             read => read?,

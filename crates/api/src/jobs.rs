@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::Target;
-use base::error::{CallError, WireError};
 use engine::execution::Kind;
 use engine::jobs::Class;
 use engine::jobs::api::{Batch, Clients, Events, Operation, Outcome, operation, outcome};
 use engine::jobs::request::OWN_SESSION;
 use engine::values::time::Timestamp;
 use engine::{Namespace, jobs};
-use node::peers::{BULK_LEVEL, ENDPOINTS_LEVEL, JOBS_LEVEL};
+use node::peers::{BULK_LEVEL, ENDPOINTS_LEVEL, JOBS_LEVEL, RECURRING_LEVEL};
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::JobsResponse;
+use rpc::error::{CallError, WireError};
 use tokio::time::sleep;
 
 use super::rule::{ATTEND_AS_WORKER, Access, USE_FAKE_CLOCK};
@@ -123,6 +123,11 @@ async fn carry_out(
         if batch.operations.iter().any(needs_flows_level) {
             frontend.node.check_level(FLOWS_LEVEL, "flows in parts and copied jobs")?;
         }
+        if batch.operations.iter().any(needs_recurring_level) {
+            frontend
+                .node
+                .check_level(RECURRING_LEVEL, "support for this operation, option or pattern")?;
+        }
         // An older node would ignore the guard.
         if batch.guard.is_some() {
             frontend.node.check_level(BULK_LEVEL, "guards of job operations")?;
@@ -195,6 +200,14 @@ fn needs_flows_level(asked: &Operation) -> bool {
         Some(operation::Kind::StageFlow(_)) => true,
         Some(operation::Kind::Add(job)) => job.history.is_some(),
         Some(operation::Kind::AddMany(many)) => many.jobs.iter().any(|job| job.history.is_some()),
+        _ => false,
+    }
+}
+
+fn needs_recurring_level(asked: &Operation) -> bool {
+    match &asked.kind {
+        Some(operation::Kind::ChangeScheduler(_) | operation::Kind::Terminate(_)) => true,
+        Some(operation::Kind::UpsertScheduler(scheduler)) => jobs::needs_new_nodes(scheduler),
         _ => false,
     }
 }

@@ -10,6 +10,7 @@
 //! - [`method`]: turns an encoded request into a framed answer.
 //! - [`forward`]: passes a call on to another node.
 //! - [`service`]: connects HTTP requests and methods. [`receive`]: reads messages. [`reply`]: writes answers.
+//! - [`multiplex`]: carries many calls over one stream.
 //! - [`operation`]: the name of a call in the metrics.
 //! - [`is_open`]: asks the owner of an execution whether it is open.
 //! - [`listener`]: the gRPC port. [`waiting`]: the same while the node may not work.
@@ -30,8 +31,10 @@ mod is_open;
 mod listener;
 pub mod message_count;
 mod method;
+mod multiplex;
 mod off;
 mod operation;
+mod own_call;
 pub(crate) mod principals;
 mod receive;
 mod reply;
@@ -65,6 +68,7 @@ pub mod jobs;
 mod namespace;
 mod nexus;
 mod quota;
+mod recurring;
 mod saved_view;
 pub(crate) mod schedule;
 mod standalone;
@@ -81,7 +85,6 @@ use std::time::Duration;
 
 use access::AccessControl;
 use access::sign_in::SignIn;
-pub(crate) use base::error::WireError;
 use base::fair_semaphore::FairSemaphore;
 use cold::Cold;
 use engine::values::limits::Limits;
@@ -90,6 +93,7 @@ use node::registry::namespaces::Namespaces;
 use node::time_skipping::TimeSkipping;
 use node::{Fault, Node};
 pub(crate) use proto::temporal::api::workflowservice::v1 as api;
+pub(crate) use rpc::error::WireError;
 use telemetry::audit::AuditLog;
 use telemetry::traces::Tracer;
 use tokio::sync::{Semaphore, watch};
@@ -100,6 +104,7 @@ pub use self::activity::reset_activity::RETRIER;
 pub use self::authorization::is_about_role;
 pub use self::cluster::describe_cluster::DescribeNode;
 pub use self::cold_store::RecallMode;
+use self::diagnosis::census::Census;
 use self::diagnosis::latest_problems::LatestProblems;
 pub use self::diagnosis::problem_search::{ProblemKind, unserved_problems};
 pub use self::function::apps::keep_in_sync;
@@ -141,6 +146,7 @@ pub struct Frontend {
     /// In each namespace, batch operations start one after the other, because their number is limited.
     batch_starts: Arc<FairSemaphore<Uuid>>,
     latest_problems: LatestProblems,
+    census: Census,
     /// The clock, if tests may lock and unlock it.
     pub time_skipping: Option<Arc<TimeSkipping>>,
     /// `None` if the audit log is off.
@@ -154,7 +160,7 @@ pub struct Frontend {
     /// One permit, for the scrape of the metrics that is being answered.
     pub scraping: Arc<Semaphore>,
     reflection: reflection::Reflection,
-    watched_health: health::LastLook,
+    watched_health: health::LastCheck,
     pub workers: Workers,
     /// Permits for calls that always run to their end ([`method::Method::runs_to_end`]).
     changing: Arc<FairSemaphore<method::Changer>>,
@@ -252,10 +258,11 @@ impl Frontend {
             stopping: parts.stopping,
             batch_starts: FairSemaphore::new(1, usize::MAX),
             latest_problems: LatestProblems::default(),
+            census: Census::default(),
             table: table::Table::new(),
             scraping: Arc::new(Semaphore::new(1)),
             reflection: reflection::Reflection::default(),
-            watched_health: health::LastLook::default(),
+            watched_health: health::LastCheck::default(),
             workers: Workers::default(),
             changing: FairSemaphore::new(CHANGES_MAX[0], CHANGES_MAX[1]),
             large_writes: FairSemaphore::new(LARGE_WRITES_MAX[0], LARGE_WRITES_MAX[1]),

@@ -7,13 +7,18 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
 
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use http::Request;
+use hyper::body::Incoming;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use net::connections::{
+use rpc::connections::{
     CallExecutor, Connections, Gathering, Listener, Port, STOP_GRACE, STREAM_WINDOW, Stream,
     WAITING_MAX, accept, with_calls,
 };
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
+use super::multiplex::{self, Multiplexer};
 use super::{Caller, Frontend};
 
 /// A worker needs a stream for every poll, so one connection may have thousands of them.
@@ -26,13 +31,15 @@ const CONNECTION_WINDOW: u32 = 2 * WAITING_MAX * STREAM_WINDOW + (8 << 20);
 pub(super) const HEADERS_MAX: u32 = 512 << 10;
 
 /// Serves until `stopping` is true, and then closes all connections gracefully.
-pub async fn serve(
+///
+/// The future is boxed so that the HTTP/2 server is compiled here, and not in each crate that awaits it.
+pub fn serve(
     listener: Listener,
     frontend: Arc<Frontend>,
     connections: Arc<Connections>,
     stopping: watch::Receiver<bool>,
-) {
-    serve_with(listener, frontend, connections, stopping, connection).await;
+) -> BoxFuture<'static, ()> {
+    Box::pin(serve_with(listener, frontend, connections, stopping, connection))
 }
 
 /// Gives each connection to `handle`, with a copy of `shared`.
@@ -66,6 +73,13 @@ async fn connection(
     let (client, peers) = (counted.client().clone(), frontend.node.peers.clone());
     let keep_alive = counted.keep_alive();
     let caller = Caller::Client(stream.peer(), counted.client().clone());
+    let multiplexer = Arc::new(Multiplexer {
+        frontend: frontend.clone(),
+        caller: caller.clone(),
+        connection: counted.clone(),
+        executor: executor.clone(),
+        permits: Arc::new(Semaphore::new(STREAMS_MAX as usize)),
+    });
     let mut builder = hyper::server::conn::http2::Builder::new(executor);
     builder
         .timer(TokioTimer::new())
@@ -79,14 +93,14 @@ async fn connection(
         // Calls that clients cancel are counted in `connections`, which recognises a worker that shuts down.
         .max_pending_accept_reset_streams(STREAMS_MAX as usize)
         .max_local_error_reset_streams(10_000);
-    let service = hyper::service::service_fn(move |request| {
+    let service = hyper::service::service_fn(move |request: Request<Incoming>| {
         // Boxed, because the future is large and hyper moves it several times before it runs.
-        let call = Box::pin(super::service::serve(
-            frontend.clone(),
-            caller.clone(),
-            counted.clone(),
-            request,
-        ));
+        let call = if request.uri().path() == multiplex::PATH {
+            multiplexer.clone().serve(request).boxed()
+        } else {
+            super::service::serve(frontend.clone(), caller.clone(), counted.clone(), request)
+                .boxed()
+        };
         async move { Ok::<_, Infallible>(call.await) }
     });
     let stream = Gathering::new(stream);

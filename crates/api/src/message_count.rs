@@ -12,6 +12,14 @@ const MESSAGES_MAX: usize = 100_000;
 /// The depth of nested messages up to which requests are decoded.
 const DEPTH_MAX: usize = 100;
 
+#[derive(Debug, thiserror::Error)]
+pub enum CountError {
+    #[error("request consists of more than {MESSAGES_MAX} messages")]
+    TooMany,
+    #[error(transparent)]
+    Definition(#[from] descriptors::DefinitionError),
+}
+
 /// Counts the messages of one request.
 #[derive(Debug, Default)]
 pub struct MessageCount(Cell<usize>);
@@ -20,12 +28,12 @@ impl MessageCount {
     /// Counts `more` messages.
     ///
     /// # Errors
-    /// The text of the refusal if there are too many.
-    pub fn add(&self, more: usize) -> Result<(), String> {
+    /// If there are too many.
+    pub fn add(&self, more: usize) -> Result<(), CountError> {
         self.0.set(self.0.get() + more);
         match self.0.get() <= MESSAGES_MAX {
             true => Ok(()),
-            false => Err(format!("request consists of more than {MESSAGES_MAX} messages")),
+            false => Err(CountError::TooMany),
         }
     }
 }
@@ -33,8 +41,8 @@ impl MessageCount {
 /// Checks an encoded request of this method before it is decoded.
 ///
 /// # Errors
-/// The text of the refusal if the request consists of too many messages. The decoder refuses malformed requests.
-pub fn check(service: &str, method: &str, request: &[u8]) -> Result<(), String> {
+/// If the request consists of too many messages. The decoder refuses malformed requests.
+pub fn check(service: &str, method: &str, request: &[u8]) -> Result<(), CountError> {
     // First we count every length-delimited field as a message. Most requests stay below the limit even then, so we
     // need not look up their definition.
     if request.len() <= 2 * MESSAGES_MAX
@@ -56,7 +64,7 @@ fn walk(
     message: Option<&MessageDescriptor>,
     count: &MessageCount,
     depth: usize,
-) -> Result<(), String> {
+) -> Result<(), CountError> {
     while !rest.is_empty() && depth > 0 {
         let Ok((field, wire_type)) = decode_key(&mut rest) else {
             break;
@@ -107,8 +115,10 @@ mod tests {
 
     #[test]
     fn counts_messages_wherever_they_are() {
-        let check =
-            |request: Vec<u8>| check(WORKFLOW_SERVICE, "RespondWorkflowTaskCompleted", &request);
+        let check = |request: Vec<u8>| {
+            check(WORKFLOW_SERVICE, "RespondWorkflowTaskCompleted", &request)
+                .map_err(|error| error.to_string())
+        };
         assert_eq!(check(completed(MESSAGES_MAX)), Ok(()));
         let refusal = "request consists of more than 100000 messages";
         assert_eq!(check(completed(MESSAGES_MAX + 1)), Err(refusal.to_owned()));
@@ -126,6 +136,7 @@ mod tests {
         };
         let check = |request: StartWorkflowExecutionRequest| {
             check(WORKFLOW_SERVICE, "StartWorkflowExecution", &request.encode_to_vec())
+                .map_err(|error| error.to_string())
         };
         let messages = Payload { data: completed(1_000_000).into(), ..Default::default() };
         assert_eq!(check(start(vec![messages])), Ok(()));

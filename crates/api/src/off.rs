@@ -1,9 +1,9 @@
 //! Methods that only return why they are not served. For methods that are switched off in Temporal's server, the
 //! answers are the same as there, so that clients which try them continue.
 
-use base::error::WireError;
 use proto::Request;
 use proto::temporal::api::errordetails::v1::PermissionDeniedFailure;
+use rpc::error::WireError;
 use tonic::Code;
 
 use super::Call;

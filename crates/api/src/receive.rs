@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::Target;
-use base::error::WireError;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use http::Request;
 use hyper::body::Incoming;
-use net::connections::{Connection, Held, Priority};
-use net::wire;
+use rpc::connections::{Connection, Held, Priority};
+use rpc::error::WireError;
+use rpc::frames;
 use tokio::time::Instant;
 
 use super::Frontend;
@@ -47,7 +47,7 @@ pub(crate) async fn message_to_service(
 ) -> Result<(Bytes, Held), WireError> {
     frontend.admit_to_service(metadata, rule)?;
     let end = transfer_end(Instant::now(), metadata.deadline);
-    let size_max = size_max_for(metadata, wire::RECEIVE_MAX);
+    let size_max = size_max_for(metadata, frames::RECEIVE_MAX);
     message(request, connection, size_max, Priority::New, end, || ()).await
 }
 
@@ -62,10 +62,10 @@ pub(crate) async fn message(
     after_wait: impl FnOnce(),
 ) -> Result<(Bytes, Held), WireError> {
     let (mut head, body) = request.into_parts();
-    let encoding = head.headers.remove(&wire::GRPC_ENCODING);
+    let encoding = head.headers.remove(&frames::GRPC_ENCODING);
     drop(head);
     let encoding = encoding.as_ref().and_then(|value| value.to_str().ok());
-    let mut read = pin!(wire::read(body, encoding, connection, size_max, priority));
+    let mut read = pin!(frames::read(body, encoding, connection, size_max, priority));
     // Most messages arrive together with their headers, and need no timer.
     if let Some(read) = read.as_mut().now_or_never() {
         return read;

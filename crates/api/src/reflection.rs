@@ -2,11 +2,11 @@
 
 use std::sync::{Arc, OnceLock};
 
-use base::error::WireError;
 use futures_util::future::BoxFuture;
 use http::{Request, Response};
 use hyper::body::Incoming;
-use net::connections::{Connection, Priority};
+use rpc::connections::{Connection, Priority};
+use rpc::error::WireError;
 use tonic_reflection::server::{Builder, Error};
 use tower_service::Service;
 

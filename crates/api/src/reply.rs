@@ -3,13 +3,13 @@
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use base::error::WireError;
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, Stream, StreamExt as _};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName, HeaderValue, Response};
 use http_body::{Body, Frame};
-use net::connections::Held;
+use rpc::connections::Held;
+use rpc::error::WireError;
 
 static GRPC_STATUS: HeaderName = HeaderName::from_static("grpc-status");
 
@@ -80,7 +80,21 @@ pub(crate) fn success(framed: Bytes) -> Response<ReplyBody> {
 
 /// An answer with a message per item of a stream.
 pub(crate) fn stream(framed: impl Stream<Item = Bytes> + Send + 'static) -> Response<ReplyBody> {
-    let trailers = stream::once(async { Frame::trailers(ok()) });
+    stream_with_status(framed, std::future::ready(Ok(())))
+}
+
+/// The same for a stream that may end with an error.
+pub(crate) fn stream_with_status(
+    framed: impl Stream<Item = Bytes> + Send + 'static,
+    status: impl Future<Output = Result<(), WireError>> + Send + 'static,
+) -> Response<ReplyBody> {
+    let trailers = stream::once(async move {
+        let mut trailers = ok();
+        if let Err(error) = status.await {
+            error.write_headers(&mut trailers);
+        }
+        Frame::trailers(trailers)
+    });
     let frames = framed.map(Frame::data).chain(trailers);
     response(ReplyBody::Stream(frames.boxed()))
 }

@@ -29,6 +29,7 @@ impl Rule {
 /// The rules by which services outside the API are admitted.
 pub(crate) const HEALTH: Rule = Rule::new("Health", Scope::Public, Access::Read);
 pub(crate) const REFLECTION: Rule = Rule::new(action::REFLECTION, Scope::Caller, Access::Read);
+pub(crate) const MULTIPLEX: Rule = Rule::new(action::MULTIPLEX, Scope::Caller, Access::Read);
 pub(crate) const TEST_SERVICE: Rule =
     Rule::new(action::TEST_SERVICE, Scope::Cluster, Access::Admin);
 pub const DISPATCH_NEXUS_TASK: Rule =

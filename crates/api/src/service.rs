@@ -4,13 +4,14 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::error::WireError;
 use bytes::Bytes;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use http::{HeaderValue, Request, Response};
 use hyper::body::Incoming;
-use net::connections::{Connection, take_answer_until};
-use net::wire;
+use rpc::connections::{Connection, take_answer_until};
+use rpc::error::WireError;
+use rpc::frames;
 use telemetry::metrics::CountedCall;
 use telemetry::traces::ServerSpan;
 use tokio::time::Instant;
@@ -71,7 +72,7 @@ pub(crate) async fn serve(
     };
     let span = frontend.begin_span(&mut metadata, service, method, "grpc");
     let deadline = metadata.deadline;
-    let gzip = wire::encoding(request.headers()) == Some("gzip");
+    let gzip = frames::encoding(request.headers()) == Some("gzip");
     let end = transfer_end(started, deadline);
     let size_max = size_max_for(&metadata, found.receive_max(frontend.limits.blob_size_error));
     let read = match frontend.refuse_unknown(&metadata, found.rule) {
@@ -99,12 +100,29 @@ pub(crate) async fn serve(
         Ok(framed) if gzip => {
             let mut response = success(framed);
             let gzip = HeaderValue::from_static("gzip");
-            response.headers_mut().insert(wire::GRPC_ENCODING.clone(), gzip);
+            response.headers_mut().insert(frames::GRPC_ENCODING.clone(), gzip);
             response
         }
         Ok(framed) => success(framed),
         Err(error) => failure(&error),
     }
+}
+
+/// Answers a call of a multiplexed stream. Returns the encoded reply.
+pub(crate) async fn serve_multiplexed(
+    frontend: &Arc<Frontend>,
+    connection: &Arc<Connection>,
+    method: &Method,
+    mut metadata: Metadata,
+    message: Bytes,
+) -> Result<Bytes, WireError> {
+    let started = metadata.received;
+    let span = frontend.begin_span(&mut metadata, method.service, method.rule.method, "grpc");
+    let mut counted =
+        CountedCall::new(&frontend.node.metrics, operation(method, &message), started);
+    let call = Received { frontend, method, connection, gzip: false };
+    let answer = call.answer_within_room(Arc::new(metadata), message, &mut counted).await;
+    end_call(counted, span, method, started.elapsed(), answer).1.map(frames::unframe)
 }
 
 /// A call whose message has arrived.
@@ -165,7 +183,7 @@ impl Received<'_> {
         if self.gzip
             && let Ok(framed) = answer.result
         {
-            answer.result = Ok(wire::compressed(framed).await);
+            answer.result = Ok(frames::compressed(framed).await);
         }
         answer
     }
@@ -206,7 +224,7 @@ impl Frontend {
         self.update_principal(&mut metadata);
         let answer = call_handler(self, found, &Arc::new(metadata), message, &mut counted).await;
         let (namespace, result) = end_call(counted, span, found, started.elapsed(), answer);
-        (namespace, result.map(wire::unframe))
+        (namespace, result.map(frames::unframe))
     }
 
     /// As [`Self::invoke`], for a call of the server itself to its own service.
@@ -229,29 +247,34 @@ impl Frontend {
     }
 
     /// Answers a call that another node has admitted, and that its metrics and quotas have counted.
-    pub async fn answer_forwarded(self: &Arc<Self>, call: ForwardedCall) -> ForwardedAnswer {
-        let (mut metadata, service, name) = (call.metadata(), &call.service, &call.method);
-        if service == super::NEXUS_SERVICE {
-            return ForwardedAnswer::of(self.complete_forwarded(&metadata, call.message).await);
-        }
-        let method = match self.table.find(service, name) {
-            Ok(method) => method,
-            Err(error) => return ForwardedAnswer::of(Err(error)),
-        };
-        let span = metadata
-            .trace_parent
-            .is_some()
-            .then(|| self.begin_span(&mut metadata, service, name, "node"));
-        let result =
-            surviving(method.call(self, &Arc::new(metadata), call.message, None)).await.result;
-        if let Some(span) = span.flatten() {
-            let error = result.as_ref().err();
-            span.end(
-                error.map_or(Code::Ok, |error| error.code),
-                error.is_some_and(WireError::is_server_fault),
-            );
-        }
-        ForwardedAnswer::of(result)
+    pub fn answer_forwarded(
+        self: &Arc<Self>,
+        call: ForwardedCall,
+    ) -> BoxFuture<'_, ForwardedAnswer> {
+        Box::pin(async move {
+            let (mut metadata, service, name) = (call.metadata(), &call.service, &call.method);
+            if service == super::NEXUS_SERVICE {
+                return ForwardedAnswer::of(self.complete_forwarded(&metadata, call.message).await);
+            }
+            let method = match self.table.find(service, name) {
+                Ok(method) => method,
+                Err(error) => return ForwardedAnswer::of(Err(error)),
+            };
+            let span = metadata
+                .trace_parent
+                .is_some()
+                .then(|| self.begin_span(&mut metadata, service, name, "node"));
+            let result =
+                surviving(method.call(self, &Arc::new(metadata), call.message, None)).await.result;
+            if let Some(span) = span.flatten() {
+                let error = result.as_ref().err();
+                span.end(
+                    error.map_or(Code::Ok, |error| error.code),
+                    error.is_some_and(WireError::is_server_fault),
+                );
+            }
+            ForwardedAnswer::of(result)
+        })
     }
 }
 
@@ -271,7 +294,7 @@ async fn call_handler(
         return Answer::from(refusal);
     }
     if let Err(refusal) = message_count::check(method.service, method.rule.method, &message) {
-        return Answer::from(WireError::invalid(refusal));
+        return Answer::from(WireError::invalid(refusal.to_string()));
     }
     let deadline = metadata.deadline;
     let deadline = deadline.unwrap_or_else(|| Instant::now() + HANDLER_TIME);

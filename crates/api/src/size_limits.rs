@@ -1,9 +1,9 @@
 //! The sizes of requests follow `limit.blobSize.error` (docs/reference/behaviour.md#message-sizes).
 
-use base::error::WireError;
 use engine::values::limits::Limits;
-use net::wire;
-use prose::size;
+use rpc::error::WireError;
+use rpc::frames;
+use text::size;
 
 use crate::Metadata;
 
@@ -28,11 +28,14 @@ pub(crate) fn name_setting(
 /// Some requests have a smaller limit, which no setting changes.
 fn is_about_setting(message: &str, limits: &Limits) -> bool {
     let Some(sizes) = message.strip_prefix("grpc: ") else {
-        return sdks::said::is_payload_too_large(message) && !message.contains("limit.blobSize");
+        return sdk_failures::said::is_payload_too_large(message)
+            && !message.contains("limit.blobSize");
     };
     let max = sizes.trim_end_matches(')').rsplit(' ').next().and_then(|max| max.parse().ok());
     let blob = limits.blob_size_error;
-    max.is_some_and(|max| [wire::receive_max(blob), wire::report_receive_max(blob)].contains(&max))
+    max.is_some_and(|max| {
+        [frames::receive_max(blob), frames::report_receive_max(blob)].contains(&max)
+    })
 }
 
 #[cfg(test)]

@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
-use base::error::WireError;
 use engine::Namespace;
 use engine::execution::{Execution, Kind};
 use engine::values::limits::Limits;
 use node::shard::When;
 use prost::Message;
 use proto::temporal::api::sdk::v1::UserMetadata;
+use rpc::error::WireError;
 use uuid::Uuid;
 
 use super::call::Metadata;
@@ -131,15 +131,15 @@ pub(crate) async fn describe<T: Default + Send + 'static>(
     namespace: &Arc<Namespace>,
     (kind, id, run_id): (Kind, String, Option<Uuid>),
     records: Option<u64>,
-    look: impl Fn(&Execution) -> Option<T> + Send + 'static,
+    extract: impl Fn(&Execution) -> Option<T> + Send + 'static,
 ) -> Result<T, WireError> {
     let shards = &frontend.node.shards;
     let seen = match records {
-        None => shards.read_execution(namespace, kind, id, run_id, look).await?,
+        None => shards.read_execution(namespace, kind, id, run_id, extract).await?,
         Some(records) => {
             let (when, until) = (When::RecordsAfter(records), frontend.waits_until(metadata));
             let which = (kind, id.into(), run_id);
-            shards.read_execution_when(namespace, which, when, until, look).await?.flatten()
+            shards.read_execution_when(namespace, which, when, until, extract).await?.flatten()
         }
     };
     Ok(seen.unwrap_or_default())

@@ -3,19 +3,19 @@
 
 use std::sync::Arc;
 
-use base::clock::Clock;
-use base::error::WireError;
 use bytes::Bytes;
+use clock::Clock;
 use engine::values::time::{Timestamp, duration};
 use http::{Request, Response};
 use hyper::body::Incoming;
-use net::connections::Connection;
-use net::wire;
 use node::time_skipping::{NotLocked, TimeSkipping};
 use proto::temporal::api::testservice::v1::{
     GetCurrentTimeResponse, LockTimeSkippingResponse, SleepRequest, SleepResponse,
     SleepUntilRequest, UnlockTimeSkippingResponse,
 };
+use rpc::connections::Connection;
+use rpc::error::WireError;
+use rpc::frames;
 
 use super::receive::message_to_service;
 use super::reply::{ReplyBody, failure, success};
@@ -45,36 +45,36 @@ pub(crate) async fn serve(
 
 async fn answer(clock: &TimeSkipping, method: &str, message: Bytes) -> Result<Bytes, WireError> {
     let after = |message| -> Result<Timestamp, WireError> {
-        let request: SleepRequest = wire::decode(message)?;
+        let request: SleepRequest = frames::decode(message)?;
         Ok(clock.now().after(duration(request.duration.as_ref())))
     };
     match method {
         "LockTimeSkipping" => {
             clock.lock();
-            Ok(wire::frame(&LockTimeSkippingResponse {}))
+            Ok(frames::frame(&LockTimeSkippingResponse {}))
         }
         "UnlockTimeSkipping" => {
             clock.unlock().map_err(unbalanced)?;
-            Ok(wire::frame(&UnlockTimeSkippingResponse {}))
+            Ok(frames::frame(&UnlockTimeSkippingResponse {}))
         }
         "Sleep" => {
             clock.sleep_until(after(message)?).await;
-            Ok(wire::frame(&SleepResponse {}))
+            Ok(frames::frame(&SleepResponse {}))
         }
         "SleepUntil" => {
-            let request: SleepUntilRequest = wire::decode(message)?;
+            let request: SleepUntilRequest = frames::decode(message)?;
             if let Some(time) = &request.timestamp {
                 clock.sleep_until(Timestamp::from_proto(time)).await;
             }
-            Ok(wire::frame(&SleepResponse {}))
+            Ok(frames::frame(&SleepResponse {}))
         }
         "UnlockTimeSkippingWithSleep" => {
             let slept = clock.unlock_until(after(message)?).await;
             slept.map_err(unbalanced)?;
-            Ok(wire::frame(&SleepResponse {}))
+            Ok(frames::frame(&SleepResponse {}))
         }
         "GetCurrentTime" => {
-            Ok(wire::frame(&GetCurrentTimeResponse { time: Some(clock.now().to_proto()) }))
+            Ok(frames::frame(&GetCurrentTimeResponse { time: Some(clock.now().to_proto()) }))
         }
         _ => Err(WireError::unimplemented(format!(
             "unknown method {method} for service {TEST_SERVICE}"

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt};
-use net::wire;
 use node::registry::Registries;
 use node::registry::namespaces::Namespaces;
 use prost::Message;
@@ -28,6 +27,7 @@ use proto::temporal::api::operatorservice::v1::{
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflowservice::v1::start_batch_operation_request::Operation;
 use proto::temporal::api::workflowservice::v1::*;
+use rpc::frames;
 use store::{MemoryStore, Store};
 use telemetry::metrics::CountedCall;
 use test_stores::Folder;
@@ -60,7 +60,7 @@ impl TestEnv {
         let answer =
             method.call(&self.frontend, &Arc::new(metadata), message, Some(&mut counted)).await;
         match answer.result {
-            Ok(framed) => Ok(R::Response::decode(wire::unframe(framed)).unwrap()),
+            Ok(framed) => Ok(R::Response::decode(frames::unframe(framed)).unwrap()),
             Err(error) => Err((error.code, error.message)),
         }
     }
@@ -382,7 +382,7 @@ async fn a_watch_of_the_health_ends_when_the_server_stops() {
     let mut watched = Box::pin(super::health::watch(env.frontend.clone(), true));
     let mut unknown = Box::pin(super::health::watch(env.frontend.clone(), false));
     let status = async |framed: Option<Bytes>| {
-        let response = HealthCheckResponse::decode(wire::unframe(framed?));
+        let response = HealthCheckResponse::decode(frames::unframe(framed?));
         Some(response.unwrap().status())
     };
     assert_eq!(status(watched.next().await).await, Some(ServingStatus::Serving));

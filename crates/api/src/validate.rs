@@ -1,11 +1,12 @@
 //! Checks that several RPCs share, with the API's own error texts (docs/reference/behaviour.md#limits).
 
-use base::error::WireError;
 use engine::Namespace;
 use engine::execution::job_queue;
 use engine::search::search_attributes::{self, SearchAttributeType};
 use engine::values::limits::Limits;
 use engine::values::{cron, retry};
+use node::Node;
+use node::peers::RECURRING_LEVEL;
 use prost::Message;
 use proto::temporal::api::common::v1::link::workflow_event::Reference;
 use proto::temporal::api::common::v1::{
@@ -16,6 +17,7 @@ use proto::temporal::api::enums::v1::{
     TaskQueueKind, WorkflowIdConflictPolicy as Conflict, WorkflowIdReusePolicy as Reuse,
 };
 use proto::temporal::api::taskqueue::v1::TaskQueue;
+use rpc::error::WireError;
 use uuid::Uuid;
 
 /// Names with this prefix are partitions of other queues.
@@ -175,6 +177,16 @@ pub(crate) fn first_task_delay(
         ));
     }
     cron::Cron::validate(cron_schedule, now_ns).map_err(|e| WireError::invalid(e.to_string()))?;
+    Ok(())
+}
+
+/// A node that cannot read a cron schedule would end its chain.
+pub(crate) fn cron_level(cron_schedule: &str, node: &Node) -> Result<(), WireError> {
+    if !cron_schedule.is_empty()
+        && cron::Cron::parse(cron_schedule).is_ok_and(|cron| cron.needs_new_nodes())
+    {
+        node.check_level(RECURRING_LEVEL, "extended cron expressions")?;
+    }
     Ok(())
 }
 

@@ -9,16 +9,33 @@ pub(crate) struct Version {
     pre: Vec<String>,
 }
 
+/// What is wrong with a version or a range, in the words of Temporal's server.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ParseError {
+    #[error("Version string empty")]
+    Empty,
+    #[error("No Major.Minor.Patch elements found")]
+    TooFewParts,
+    #[error("Invalid character(s) found in {} number \"{text}\"", name.to_lowercase())]
+    NoNumber { name: &'static str, text: String },
+    #[error("{name} number must not contain leading zeroes \"{text}\"")]
+    LeadingZero { name: &'static str, text: String },
+    #[error("{name} number is too large \"{text}\"")]
+    TooLarge { name: &'static str, text: String },
+    #[error("Could not get version from string: \"{0}\"")]
+    NoVersion(String),
+    #[error("Could not parse comparator \"{text}\" in range: {cause}")]
+    Comparator { text: String, cause: Box<Self> },
+}
+
 impl Version {
-    /// # Errors
-    /// What is wrong, in the words of Temporal's server.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, ParseError> {
         if text.is_empty() {
-            return Err("Version string empty".to_owned());
+            return Err(ParseError::Empty);
         }
         let mut parts = text.splitn(3, '.');
         let [Some(major), Some(minor), Some(rest)] = std::array::from_fn(|_| parts.next()) else {
-            return Err("No Major.Minor.Patch elements found".to_owned());
+            return Err(ParseError::TooFewParts);
         };
         let rest = rest.split('+').next().unwrap_or_default();
         let (patch, pre) = rest.split_once('-').map_or((rest, None), |(p, pre)| (p, Some(pre)));
@@ -28,15 +45,14 @@ impl Version {
     }
 }
 
-fn number(name: &str, text: &str) -> Result<u64, String> {
+fn number(name: &'static str, text: &str) -> Result<u64, ParseError> {
     if text.is_empty() || !text.bytes().all(|b| b.is_ascii_digit()) {
-        let name = name.to_lowercase();
-        return Err(format!("Invalid character(s) found in {name} number \"{text}\""));
+        return Err(ParseError::NoNumber { name, text: text.to_owned() });
     }
     if text.len() > 1 && text.starts_with('0') {
-        return Err(format!("{name} number must not contain leading zeroes \"{text}\""));
+        return Err(ParseError::LeadingZero { name, text: text.to_owned() });
     }
-    text.parse().map_err(|_| format!("{name} number is too large \"{text}\""))
+    text.parse().map_err(|_| ParseError::TooLarge { name, text: text.to_owned() })
 }
 
 impl PartialOrd for Version {
@@ -99,9 +115,7 @@ const OPERATORS: [(&str, Comparison); 8] = [
 ];
 
 impl Range {
-    /// # Errors
-    /// What is wrong, in the words of Temporal's server.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, ParseError> {
         text.split("||")
             .map(|all| {
                 // There may be a space between an operator and its version.
@@ -132,17 +146,17 @@ impl Range {
     }
 }
 
-fn comparison(text: &str) -> Result<(Comparison, Version), String> {
+fn comparison(text: &str) -> Result<(Comparison, Version), ParseError> {
     let found = OPERATORS.iter().find_map(|(sign, comparison)| {
         text.strip_prefix(sign).map(|version| (*comparison, version))
     });
     let (comparison, version) = found.unwrap_or((Comparison::Eq, text));
     if !version.starts_with(|c: char| c.is_ascii_digit()) {
-        return Err(format!("Could not get version from string: \"{text}\""));
+        return Err(ParseError::NoVersion(text.to_owned()));
     }
     Version::parse(version)
         .map(|version| (comparison, version))
-        .map_err(|cause| format!("Could not parse comparator \"{text}\" in range: {cause}"))
+        .map_err(|cause| ParseError::Comparator { text: text.to_owned(), cause: Box::new(cause) })
 }
 
 #[cfg(test)]

@@ -5,14 +5,15 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::error::WireError;
+use futures_util::future::BoxFuture;
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
-use net::connections::{CallExecutor, Connections, Listener, STOP_GRACE, Stream};
-use net::wire;
 use proto::grpc::health::v1::HealthCheckResponse;
 use proto::grpc::health::v1::health_check_response::ServingStatus;
+use rpc::connections::{CallExecutor, Connections, Listener, STOP_GRACE, Stream};
+use rpc::error::WireError;
+use rpc::frames;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -37,13 +38,13 @@ impl Reason {
 }
 
 /// Answers each call with UNAVAILABLE and the present `reason`, until `stopping` is true.
-pub async fn serve(
+pub fn serve(
     listener: Listener,
     reason: watch::Receiver<Reason>,
     connections: Arc<Connections>,
     stopping: watch::Receiver<bool>,
-) {
-    serve_with(listener, reason, connections, stopping, connection).await;
+) -> BoxFuture<'static, ()> {
+    Box::pin(serve_with(listener, reason, connections, stopping, connection))
 }
 
 async fn connection(
@@ -72,7 +73,7 @@ async fn connection(
 fn answer(path: &str, reason: &str) -> Response<ReplyBody> {
     if path == "/grpc.health.v1.Health/Check" {
         let status = HealthCheckResponse { status: ServingStatus::NotServing.into() };
-        return success(wire::frame(&status));
+        return success(frames::frame(&status));
     }
     failure(&WireError::unavailable(reason))
 }

@@ -3,17 +3,19 @@
 
 use std::sync::LazyLock;
 
-use prost_reflect::DescriptorPool;
+use prost_reflect::{DescriptorError, DescriptorPool};
 
-static POOL: LazyLock<Result<DescriptorPool, String>> = LazyLock::new(|| {
-    DescriptorPool::decode(proto::DESCRIPTOR_SET)
-        .map_err(|error| format!("the API's definition cannot be read: {error}"))
-});
+static POOL: LazyLock<Result<DescriptorPool, DescriptorError>> =
+    LazyLock::new(|| DescriptorPool::decode(proto::DESCRIPTOR_SET));
+
+#[derive(Debug, thiserror::Error)]
+#[error("the API's definition cannot be read: {0}")]
+pub struct DefinitionError(&'static DescriptorError);
 
 /// Returns the whole definition.
 ///
 /// # Errors
 /// None in practice: the definition is part of the binary, and tests decode it.
-pub fn pool() -> Result<&'static DescriptorPool, String> {
-    POOL.as_ref().map_err(Clone::clone)
+pub fn pool() -> Result<&'static DescriptorPool, DefinitionError> {
+    POOL.as_ref().map_err(DefinitionError)
 }

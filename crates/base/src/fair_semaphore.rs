@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 
+use crate::fair_queue::FairQueue;
 use crate::hash::HashMap;
 use crate::sync::{Mutex, lock};
-use crate::turns::Turns;
 
 pub trait OwnerId: Clone + Eq + Hash {}
 
@@ -26,7 +26,7 @@ struct State<K: OwnerId> {
     taken: usize,
     /// How many permits each owner has. Owners without a permit are not in it.
     owners: HashMap<K, usize>,
-    waiting: Turns<K, oneshot::Sender<Permit<K>>>,
+    waiting: FairQueue<K, oneshot::Sender<Permit<K>>>,
 }
 
 /// A permit that its owner holds until this is dropped.
@@ -38,7 +38,7 @@ pub struct Permit<K: OwnerId> {
 
 impl<K: OwnerId> FairSemaphore<K> {
     pub fn new(share: usize, all: usize) -> Arc<Self> {
-        let state = State { taken: 0, owners: HashMap::default(), waiting: Turns::default() };
+        let state = State { taken: 0, owners: HashMap::default(), waiting: FairQueue::default() };
         Arc::new(Self { share, all, state: Mutex::new(state) })
     }
 

@@ -1,23 +1,16 @@
-//! Small tools that all parts of the server use: the clock, background tasks, errors on the wire, and limits for turns and memory.
+//! Small tools that all parts of the server use: background tasks, digests, secrets, fair queues and limits for memory.
 //!
-//! May use `engine`, `store` and `proto`. It knows no shard and no socket.
-
-// Deprecated fields of the API are still part of it.
-#![allow(deprecated)]
+//! May use `proto` and `text`. It knows no rule, no store and no socket.
 
 pub mod background;
-pub mod clock;
 pub mod descriptors;
 pub mod digest;
-pub mod error;
+pub mod fair_queue;
 pub mod fair_semaphore;
 pub mod gzip;
 pub mod hash;
 pub mod hosts;
 pub mod memory_budget;
-pub mod names;
 pub mod offload;
-pub mod page_token;
 pub mod secret;
 pub mod sync;
-pub mod turns;

@@ -12,7 +12,7 @@ use engine::workflows::workflow::record::Stored;
 use prost::Message as _;
 use proto::temporal::api::common::v1::Payloads;
 
-use crate::envelope::{Envelope, OWN, Part, Span, is_envelope};
+use crate::envelope::{Envelope, OWN, Part, Segment, is_envelope};
 use crate::events::events;
 use crate::packer::rest_of;
 use crate::savings::saved;
@@ -102,7 +102,7 @@ impl Copier {
         for (seq, mut envelope) in self.envelopes.into_values() {
             let mut dropped = BTreeSet::new();
             for part in envelope.parts_mut() {
-                let sources = part.spans().map(|span| span.seq);
+                let sources = part.segments().map(|segment| segment.seq);
                 dropped.extend(sources.filter(|old| *old != OWN && !moves.contains_key(old)));
             }
             while !dropped.is_empty() {
@@ -124,15 +124,15 @@ impl Copier {
 }
 
 fn relocate(part: &mut Part, own: u64, moves: &Moves) {
-    let moved = |span: Span| match moves.get(&span.seq) {
+    let moved = |segment: Segment| match moves.get(&segment.seq) {
         Some(&(seq, start)) => {
             let seq = if seq == own { OWN } else { seq };
-            Span { seq, offset: span.offset.saturating_add(start), ..span }
+            Segment { seq, offset: segment.offset.saturating_add(start), ..segment }
         }
-        None => span,
+        None => segment,
     };
-    let spans: Vec<Span> = part.spans().map(moved).collect();
-    part.set_spans(spans);
+    let segments: Vec<Segment> = part.segments().map(moved).collect();
+    part.set_segments(segments);
 }
 
 impl Copies {

@@ -15,7 +15,7 @@ const MAGIC: &[u8] = b"\0chunks";
 /// The magic, and the checksum of all that follows.
 const HEADER: usize = MAGIC.len() + 4;
 
-/// The record of a span that lies in the envelope itself.
+/// The record of a segment that lies in the envelope itself.
 pub(crate) const OWN: u64 = 0;
 
 /// The first 16 bytes of the SHA-256 of a chunk.
@@ -23,7 +23,7 @@ pub(crate) type Hash = [u8; 16];
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Envelope {
-    /// Its chunks. The offsets of spans count through all blocks, uncompressed. Only the copy of a reset has more than one.
+    /// Its chunks. The offsets of segments count through all blocks, uncompressed. Only the copy of a reset has more than one.
     #[prost(message, repeated, tag = "1")]
     pub(crate) blocks: Vec<Block>,
     /// The lean `History`.
@@ -64,15 +64,15 @@ pub(crate) struct Block {
     pub(crate) hashes: Bytes,
 }
 
-/// Some bytes of the record: either as they are, or as spans.
+/// Some bytes of the record: either as they are, or as segments.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Part {
     #[prost(bytes = "bytes", tag = "1")]
     literal: Bytes,
     /// Three varints for each. A reader that only wants the envelope's chunks does not decode them.
     #[prost(bytes = "bytes", tag = "2")]
-    spans: Bytes,
-    /// Of the bytes that the spans give.
+    segments: Bytes,
+    /// Of the bytes that the segments give.
     #[prost(uint64, tag = "3")]
     size: u64,
     #[prost(fixed32, tag = "4")]
@@ -93,7 +93,7 @@ pub(crate) struct Input {
 
 /// Bytes in the chunks of one record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Span {
+pub(crate) struct Segment {
     pub(crate) seq: u64,
     pub(crate) offset: u64,
     pub(crate) length: u64,
@@ -186,17 +186,17 @@ impl Part {
         Self { literal: bytes, ..Self::default() }
     }
 
-    /// The part whose spans give these bytes.
-    pub(crate) fn of_spans(bytes: &[u8], spans: impl IntoIterator<Item = Span>) -> Self {
+    /// The part whose segments give these bytes.
+    pub(crate) fn of_segments(bytes: &[u8], segments: impl IntoIterator<Item = Segment>) -> Self {
         let mut part =
             Self { size: bytes.len() as u64, checksum: checksum(bytes), ..Self::default() };
-        part.set_spans(spans);
+        part.set_segments(segments);
         part
     }
 
-    /// Its bytes, unless it has spans.
+    /// Its bytes, unless it has segments.
     pub(crate) fn as_literal(&self) -> Option<&[u8]> {
-        self.spans.is_empty().then_some(&self.literal[..])
+        self.segments.is_empty().then_some(&self.literal[..])
     }
 
     pub(crate) fn size(&self) -> u64 {
@@ -205,29 +205,30 @@ impl Part {
 
     /// How many of its bytes its own envelope has.
     pub(crate) fn own_size(&self) -> u64 {
-        let own = self.spans().filter(|span| span.seq == OWN).map(|span| span.length);
+        let own =
+            self.segments().filter(|segment| segment.seq == OWN).map(|segment| segment.length);
         own.fold(self.literal.len() as u64, u64::saturating_add)
     }
 
-    /// Whether its spans must give these bytes.
+    /// Whether its segments must give these bytes.
     pub(crate) fn is(&self, bytes: &[u8]) -> bool {
         bytes.len() as u64 == self.size && checksum(bytes) == self.checksum
     }
 
-    pub(crate) fn spans(&self) -> impl Iterator<Item = Span> + '_ {
-        let mut rest = &self.spans[..];
+    pub(crate) fn segments(&self) -> impl Iterator<Item = Segment> + '_ {
+        let mut rest = &self.segments[..];
         std::iter::from_fn(move || {
             let mut next = || decode_varint(&mut rest).ok();
-            Some(Span { seq: next()?, offset: next()?, length: next()? })
+            Some(Segment { seq: next()?, offset: next()?, length: next()? })
         })
     }
 
-    pub(crate) fn set_spans(&mut self, spans: impl IntoIterator<Item = Span>) {
+    pub(crate) fn set_segments(&mut self, segments: impl IntoIterator<Item = Segment>) {
         let mut encoded = Vec::new();
-        for Span { seq, offset, length } in spans {
+        for Segment { seq, offset, length } in segments {
             [seq, offset, length].into_iter().for_each(|it| encode_varint(it, &mut encoded));
         }
-        self.spans = encoded.into();
+        self.segments = encoded.into();
     }
 
     /// The part that has only its first bytes, which are these.
@@ -236,11 +237,11 @@ impl Part {
             return Self::literal(Bytes::copy_from_slice(bytes));
         }
         let mut left = bytes.len() as u64;
-        let spans = self.spans().map_while(|span| {
-            let length = span.length.min(left);
+        let segments = self.segments().map_while(|segment| {
+            let length = segment.length.min(left);
             left -= length;
-            (length > 0).then_some(Span { length, ..span })
+            (length > 0).then_some(Segment { length, ..segment })
         });
-        Self::of_spans(bytes, spans)
+        Self::of_segments(bytes, segments)
     }
 }

@@ -99,7 +99,7 @@ pub(crate) fn with_inputs(history: &Bytes, inputs: &BTreeMap<EventId, Bytes>) ->
     result.into()
 }
 
-/// What a lean view has in place of an input of so many bytes. Each SDK can decode it.
+/// What a lean view has in place of an input of this many bytes. Each SDK can decode it.
 pub(crate) fn placeholder(size: usize) -> Bytes {
     let metadata = [
         ("encoding".to_owned(), Bytes::from_static(b"binary/null")),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::envelope::{Envelope, Hash, Span};
+use crate::envelope::{Envelope, Hash, Segment};
 
 /// With more chunks, it forgets the half that was not used for the longest time. The rest are about 64 MiB of payloads.
 const CHUNKS_MAX: usize = if cfg!(test) { 4 << 10 } else { 32 << 10 };
@@ -14,17 +14,17 @@ pub(crate) struct Index(BTreeMap<Hash, Known>);
 
 #[derive(Debug)]
 struct Known {
-    span: Span,
+    segment: Segment,
     /// The last record that has used it.
     used: u64,
 }
 
 impl Index {
     /// Finds a chunk for this record.
-    pub(crate) fn find(&mut self, hash: &Hash, seq: u64) -> Option<Span> {
+    pub(crate) fn find(&mut self, hash: &Hash, seq: u64) -> Option<Segment> {
         let known = self.0.get_mut(hash)?;
         known.used = seq;
-        Some(known.span)
+        Some(known.segment)
     }
 
     /// Adds the chunks of a record.
@@ -33,9 +33,9 @@ impl Index {
         for block in &envelope.blocks {
             let mut offset = start;
             for (hash, length) in hashes(&block.hashes).zip(&block.lengths) {
-                let span = Span { seq, offset, length: u64::from(*length) };
-                self.0.insert(hash, Known { span, used: seq });
-                offset += span.length;
+                let segment = Segment { seq, offset, length: u64::from(*length) };
+                self.0.insert(hash, Known { segment, used: seq });
+                offset += segment.length;
             }
             start += block.size();
         }
@@ -51,14 +51,17 @@ impl Index {
     /// Writes it into the envelope of a snapshot.
     pub(crate) fn save(&self, snapshot: &mut Envelope) {
         snapshot.known_hashes = self.0.keys().flatten().copied().collect();
-        let place = |Known { span, used }: &Known| [span.seq, span.offset, span.length, *used];
+        let place =
+            |Known { segment, used }: &Known| [segment.seq, segment.offset, segment.length, *used];
         snapshot.known_places = self.0.values().flat_map(place).collect();
     }
 
     pub(crate) fn restore(snapshot: &Envelope) -> Self {
         let places = snapshot.known_places.as_chunks::<4>().0.iter();
-        let known = places
-            .map(|&[seq, offset, length, used]| Known { span: Span { seq, offset, length }, used });
+        let known = places.map(|&[seq, offset, length, used]| Known {
+            segment: Segment { seq, offset, length },
+            used,
+        });
         Self(hashes(&snapshot.known_hashes).zip(known).collect())
     }
 

@@ -10,7 +10,7 @@ use engine::workflows::workflow::{Record, State, lean_snapshot};
 use ring::digest::{SHA256, digest};
 
 use crate::cut;
-use crate::envelope::{Block, Envelope, Hash, Input, OWN, Part, Span};
+use crate::envelope::{Block, Envelope, Hash, Input, OWN, Part, Segment};
 use crate::events::{events, placeholder, with_inputs};
 use crate::index::Index;
 use crate::savings::{saved, signed};
@@ -110,7 +110,7 @@ pub(crate) fn rest_of(record: &Record) -> Bytes {
 struct Draft<'a> {
     index: &'a mut Index,
     seq: u64,
-    own: BTreeMap<Hash, Span>,
+    own: BTreeMap<Hash, Segment>,
     chunks: Vec<u8>,
     lengths: Vec<u32>,
     hashes: Vec<u8>,
@@ -127,35 +127,38 @@ impl<'a> Draft<'a> {
         if bytes.len() < LITERAL_MAX {
             return Part::literal(Bytes::copy_from_slice(bytes));
         }
-        let mut spans: Vec<Span> = Vec::new();
+        let mut segments: Vec<Segment> = Vec::new();
         for chunk in cut::chunks(bytes, message_start) {
-            let span = self.place(chunk);
-            match spans.last_mut() {
-                Some(last) if (last.seq, last.offset + last.length) == (span.seq, span.offset) => {
-                    last.length += span.length;
+            let segment = self.place(chunk);
+            match segments.last_mut() {
+                Some(last)
+                    if (last.seq, last.offset + last.length) == (segment.seq, segment.offset) =>
+                {
+                    last.length += segment.length;
                 }
-                _ => spans.push(span),
+                _ => segments.push(segment),
             }
         }
-        Part::of_spans(bytes, spans)
+        Part::of_segments(bytes, segments)
     }
 
     /// Finds a chunk, or adds it.
-    fn place(&mut self, chunk: &[u8]) -> Span {
+    fn place(&mut self, chunk: &[u8]) -> Segment {
         let mut hash = Hash::default();
         hash.copy_from_slice(&digest(&SHA256, chunk).as_ref()[..size_of::<Hash>()]);
-        if let Some(span) =
+        if let Some(segment) =
             self.index.find(&hash, self.seq).or_else(|| self.own.get(&hash).copied())
         {
-            return span;
+            return segment;
         }
-        let span = Span { seq: OWN, offset: self.chunks.len() as u64, length: chunk.len() as u64 };
-        self.own.insert(hash, span);
+        let segment =
+            Segment { seq: OWN, offset: self.chunks.len() as u64, length: chunk.len() as u64 };
+        self.own.insert(hash, segment);
         self.chunks.extend_from_slice(chunk);
         // A chunk has a few KiB.
         self.lengths.push(chunk.len() as u32);
         self.hashes.extend_from_slice(&hash);
-        span
+        segment
     }
 
     fn into_block(self) -> Option<Block> {

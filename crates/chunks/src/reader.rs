@@ -10,13 +10,13 @@ use proto::temporal::api::common::v1::Payloads;
 use store::{ExecutionKey, RecordRange, Store, StoreFuture};
 use zstd::bulk::Decompressor;
 
-use crate::envelope::{Block, Envelope, OWN, Part, Span, is_envelope};
+use crate::envelope::{Block, Envelope, OWN, Part, Segment, is_envelope};
 use crate::events::with_inputs;
 use crate::{Error, Records, View};
 
 /// The chunks that a reader keeps for its next records.
 const CACHE_BYTES: usize = if cfg!(test) { 1 << 20 } else { 32 << 20 };
-/// One read passes over so many records that it does not need. That is cheaper than another read.
+/// One read passes over this many records that it does not need. That is cheaper than another read.
 const GAP_MAX: u64 = 16;
 /// The limits of one read.
 const READ_MAX: (usize, usize) = (1024, 4 << 20);
@@ -36,8 +36,8 @@ struct Cache {
     bytes: usize,
 }
 
-/// Spans of one record, each with its place in a part.
-type Wanted = Vec<(usize, Span)>;
+/// Segments of one record, each with its place in a part.
+type Wanted = Vec<(usize, Segment)>;
 
 impl<'a> Reader<'a> {
     /// `records` reads the run's stored records, as [`Store::records`] does.
@@ -174,21 +174,23 @@ impl<'a> Reader<'a> {
         }
         let (mut wanted, mut bytes) = plan(part).ok_or_else(|| wrong_chunks(seq))?;
         let mut unread = BTreeSet::new();
-        if let Some(spans) = wanted.remove(&OWN) {
+        if let Some(segments) = wanted.remove(&OWN) {
             let chunks = self.chunks(seq, envelope)?;
-            copy(&chunks, &spans, &mut bytes).ok_or_else(|| wrong_chunks(seq))?;
+            copy(&chunks, &segments, &mut bytes).ok_or_else(|| wrong_chunks(seq))?;
         }
-        for (source, spans) in &wanted {
+        for (source, segments) in &wanted {
             match self.cache.chunks.get(source) {
-                Some(chunks) => copy(chunks, spans, &mut bytes).ok_or_else(|| wrong_chunks(seq))?,
+                Some(chunks) => {
+                    copy(chunks, segments, &mut bytes).ok_or_else(|| wrong_chunks(seq))?
+                }
                 None => drop(unread.insert(*source)),
             }
         }
         while !unread.is_empty() {
             for (source, envelope) in self.next_envelopes(&mut unread).await? {
                 let chunks = self.chunks(source, &envelope)?;
-                let spans = wanted.remove(&source).unwrap_or_default();
-                copy(&chunks, &spans, &mut bytes).ok_or_else(|| wrong_chunks(seq))?;
+                let segments = wanted.remove(&source).unwrap_or_default();
+                copy(&chunks, &segments, &mut bytes).ok_or_else(|| wrong_chunks(seq))?;
             }
         }
         if part.is(&bytes) { Ok(bytes.into()) } else { Err(wrong_chunks(seq)) }
@@ -243,13 +245,13 @@ impl Cache {
     }
 }
 
-/// What a part wants of each record, and room for it. `None` if its spans do not have its size.
+/// What a part wants of each record, and room for it. `None` if its segments do not have its size.
 fn plan(part: &Part) -> Option<(BTreeMap<u64, Wanted>, Vec<u8>)> {
     let mut wanted = BTreeMap::<u64, Wanted>::new();
     let mut at = 0_usize;
-    for span in part.spans() {
-        wanted.entry(span.seq).or_default().push((at, span));
-        at = at.checked_add(usize::try_from(span.length).ok()?)?;
+    for segment in part.segments() {
+        wanted.entry(segment.seq).or_default().push((at, segment));
+        at = at.checked_add(usize::try_from(segment.length).ok()?)?;
     }
     if at as u64 != part.size() {
         return None;
@@ -257,10 +259,10 @@ fn plan(part: &Part) -> Option<(BTreeMap<u64, Wanted>, Vec<u8>)> {
     Some((wanted, zeros(part.size())?))
 }
 
-fn copy(chunks: &[u8], spans: &Wanted, part: &mut [u8]) -> Option<()> {
-    for (at, span) in spans {
+fn copy(chunks: &[u8], segments: &Wanted, part: &mut [u8]) -> Option<()> {
+    for (at, segment) in segments {
         let (offset, length) =
-            (usize::try_from(span.offset).ok()?, usize::try_from(span.length).ok()?);
+            (usize::try_from(segment.offset).ok()?, usize::try_from(segment.length).ok()?);
         part.get_mut(*at..)?
             .get_mut(..length)?
             .copy_from_slice(chunks.get(offset..)?.get(..length)?);
@@ -268,7 +270,7 @@ fn copy(chunks: &[u8], spans: &Wanted, part: &mut [u8]) -> Option<()> {
     Some(())
 }
 
-/// `None` if there is not so much memory. The size comes from the store, and must not end the process.
+/// `None` if there is not this much memory. The size comes from the store, and must not end the process.
 fn zeros(size: u64) -> Option<Vec<u8>> {
     let size = usize::try_from(size).ok()?;
     Vec::<u8>::new().try_reserve_exact(size).ok()?;

@@ -9,10 +9,10 @@ use http::Uri;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tls_trust::{Authorities, HostCheck, Verifier, system_certificates};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use trust::{Authorities, HostCheck, Verifier, system_certificates};
 
 /// Which servers a client accepts.
 #[derive(Debug, Clone, Copy)]

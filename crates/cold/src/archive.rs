@@ -1,6 +1,6 @@
-//! Finds and lists the runs in a namespace's archives (docs/internals/packs.md#archives). The catalogue says which packs to read.
+//! Finds and lists the runs in a namespace's archives (docs/internals/packs.md#archives). The pack index says which packs to read.
 //!
-//! May use `catalogue`, `reader` and `find`.
+//! May use `pack_index`, `reader` and `find`.
 
 mod bounds;
 #[cfg(test)]
@@ -12,19 +12,19 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use engine::execution::Kind;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use store::packs::{ClosedCursor, Pack, PackQuery, PackState, Packs};
 use store::{Filter, StoreError};
 use uuid::Uuid;
 
-use crate::catalogue::Note;
 use crate::find::{DIRECTORIES_AT_ONCE, Found, Latest};
 use crate::format::{Directory, Entry, PACK_RUNS_MAX, PackName, Summary};
+use crate::pack_index::Note;
 use crate::reader::Reader;
 
-/// The rows of the catalogue that one query reads.
+/// The rows of the pack index that one query reads.
 const ROWS_AT_ONCE: usize = 128;
-/// A page of a list ends after so many rows of the catalogue, directories, or runs in them.
+/// A page of a list ends after this many rows of the pack index, directories, or runs in them.
 const ROWS_MAX: usize = 256;
 const DIRECTORIES_MAX: usize = 64;
 const RUNS_MAX: u64 = 8 * PACK_RUNS_MAX as u64;
@@ -35,6 +35,9 @@ pub struct Archive {
     pub reader: Reader,
     pub namespace: Uuid,
 }
+
+/// The runs of a page, and where the next page begins.
+type Listed = (Vec<Found>, Option<ClosedCursor>);
 
 /// Which archived runs to list.
 pub struct Listing<'a> {
@@ -58,76 +61,81 @@ struct Candidate {
 }
 
 impl Archive {
-    /// A workflow's run. It only asks a bucket for packs that the catalogue does not rule out.
-    pub async fn run(&self, workflow_id: &str, run_id: Uuid) -> Result<Option<Found>, StoreError> {
-        let closed = bounds::earliest_close(run_id)..=i64::MAX;
-        let is_wanted = |entry: &&Entry| {
-            let key = &entry.key;
-            key.run_id == run_id
-                && *key.id == *workflow_id
-                && Kind::of(key.kind) == Some(Kind::Workflow)
-        };
-        let (mut after, mut failure) = (None, None);
-        loop {
-            let rows = self.rows(&closed, false, after).await?;
-            for row in &rows {
-                let summary = Summary::of(row);
-                if !summary.may_have_run(run_id)
-                    || !summary.may_have_id(workflow_id)
-                    || Note::of(row).excluded().contains(&run_id)
-                {
-                    continue;
+    /// A workflow's run. It only asks a bucket for packs that the pack index does not rule out.
+    pub fn run<'a>(
+        &'a self,
+        workflow_id: &'a str,
+        run_id: Uuid,
+    ) -> BoxFuture<'a, Result<Option<Found>, StoreError>> {
+        Box::pin(async move {
+            let closed = bounds::earliest_close(run_id)..=i64::MAX;
+            let is_wanted = |entry: &&Entry| {
+                let key = &entry.key;
+                key.run_id == run_id
+                    && *key.id == *workflow_id
+                    && Kind::of(key.kind) == Some(Kind::Workflow)
+            };
+            let (mut after, mut failure) = (None, None);
+            loop {
+                let rows = self.rows(&closed, false, after).await?;
+                for row in &rows {
+                    let summary = Summary::of(row);
+                    if !summary.may_have_run(run_id)
+                        || !summary.may_have_id(workflow_id)
+                        || Note::of(row).excluded().contains(&run_id)
+                    {
+                        continue;
+                    }
+                    match self.directory(PackName::of(row)).await {
+                        Ok(Some(directory)) => match directory.entries.iter().find(is_wanted) {
+                            Some(entry) => return Ok(Some(Found::new(&directory, entry))),
+                            None => continue,
+                        },
+                        Ok(None) => {}
+                        // Another pack may have the run, too.
+                        Err(error) => failure = Some(error),
+                    }
                 }
-                match self.directory(PackName::of(row)).await {
-                    Ok(Some(directory)) => match directory.entries.iter().find(is_wanted) {
-                        Some(entry) => return Ok(Some(Found::new(&directory, entry))),
-                        None => continue,
-                    },
-                    Ok(None) => {}
-                    // Another pack may have the run, too.
-                    Err(error) => failure = Some(error),
+                if rows.len() < ROWS_AT_ONCE {
+                    return failure.map_or(Ok(None), Err);
                 }
+                after = rows.last().map(|row| row.id);
             }
-            if rows.len() < ROWS_AT_ONCE {
-                return failure.map_or(Ok(None), Err);
-            }
-            after = rows.last().map(|row| row.id);
-        }
+        })
     }
 
     /// A page of runs, and the position for the next. The run that has closed last comes first. The work for a page is
     /// limited, so a page may be short or empty although there is a next one.
-    pub async fn list(
-        &self,
-        listing: Listing<'_>,
-    ) -> Result<(Vec<Found>, Option<ClosedCursor>), StoreError> {
-        let Listing { filter, matches, after, limit } = listing;
-        let (first, last) = bounds::close_times(filter).into_inner();
-        let last = after.map_or(last, |after| last.min(after.close_time));
-        if first > last {
-            return Ok((Vec::new(), None));
-        }
-        let (candidates, covered_from) = self.candidates(filter, first..=last).await?;
-        let wants =
-            |entry: &Entry| after.is_none_or(|after| entry.cursor() < after) && matches(entry);
-        // One more run than the page takes shows that there is a next page.
-        let mut latest = Latest::new(limit + 1);
-        let unread = self.read(&candidates, last, &mut latest, &wants).await?;
-        let complete_from = unread.map_or(covered_from, |last_unread| last_unread + 1);
-        let mut runs = latest.into_runs();
-        runs.retain(|run| run.entry.cursor().close_time >= complete_from);
-        if runs.len() > limit {
-            runs.truncate(limit);
-            let next = runs.last().map(|run| run.entry.cursor());
-            return Ok((runs, next));
-        }
-        let rest =
-            |close_time| ClosedCursor { close_time, start_time: i64::MAX, run_id: Uuid::max() };
-        Ok((runs, (complete_from > first).then(|| rest(complete_from - 1))))
+    pub fn list<'a>(&'a self, listing: Listing<'a>) -> BoxFuture<'a, Result<Listed, StoreError>> {
+        Box::pin(async move {
+            let Listing { filter, matches, after, limit } = listing;
+            let (first, last) = bounds::close_times(filter).into_inner();
+            let last = after.map_or(last, |after| last.min(after.close_time));
+            if first > last {
+                return Ok((Vec::new(), None));
+            }
+            let (candidates, covered_from) = self.candidates(filter, first..=last).await?;
+            let wants =
+                |entry: &Entry| after.is_none_or(|after| entry.cursor() < after) && matches(entry);
+            // One more run than the page takes shows that there is a next page.
+            let mut latest = Latest::new(limit + 1);
+            let unread = self.read(&candidates, last, &mut latest, &wants).await?;
+            let complete_from = unread.map_or(covered_from, |last_unread| last_unread + 1);
+            let mut runs = latest.into_runs();
+            runs.retain(|run| run.entry.cursor().close_time >= complete_from);
+            if runs.len() > limit {
+                runs.truncate(limit);
+                let next = runs.last().map(|run| run.entry.cursor());
+                return Ok((runs, next));
+            }
+            let rest =
+                |close_time| ClosedCursor { close_time, start_time: i64::MAX, run_id: Uuid::max() };
+            Ok((runs, (complete_from > first).then(|| rest(complete_from - 1))))
+        })
     }
 
     /// The packs that may have runs for the latest of these close times, the latest first, and the close time from which on they
-    /// have all. The catalogue is in the order of the uploads, which is only roughly that of the close times.
+    /// have all. The pack index is in the order of the uploads, which is only roughly that of the close times.
     async fn candidates(
         &self,
         filter: &Filter,

@@ -1,6 +1,6 @@
 //! The buckets: where they are, and how whole packs and parts of packs get there and back.
 //!
-//! May use `format` and `error`. It knows no run and no catalogue.
+//! May use `format` and `error`. It knows no run and no pack index.
 
 mod credentials;
 mod failure;
@@ -34,6 +34,16 @@ const OBJECT_BYTES_MAX: u64 = 2 << 30;
 /// Reads a variable of the environment. An empty one counts as unset.
 type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
 
+#[derive(Debug, thiserror::Error)]
+enum OpenError {
+    #[error("no cold store is named: use --cold-store URL")]
+    NoUrl,
+    #[error("the cold store {url} is named twice")]
+    NamedTwice { url: String },
+    #[error("the cold store {url} cannot be used: {cause}")]
+    Unusable { url: String, cause: Box<s3::S3Error> },
+}
+
 /// All buckets of a cold store. Each has every pack. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Buckets(Arc<[Bucket]>);
@@ -45,21 +55,22 @@ impl Buckets {
     /// A sentence about a wrong list of URLs, a wrong variable or missing keys.
     pub fn open(urls: &[BucketUrl], credentials: &Credentials) -> Result<Self, String> {
         let variable = |name: &str| std::env::var(name).ok().filter(|text| !text.trim().is_empty());
-        Self::open_with(urls, credentials, &variable)
+        Self::open_with(urls, credentials, &variable).map_err(|error| error.to_string())
     }
 
     fn open_with(
         urls: &[BucketUrl],
         credentials: &Credentials,
         variables: Variables<'_>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, OpenError> {
         if urls.is_empty() {
-            return Err("no cold store is named: use --cold-store URL".to_owned());
+            return Err(OpenError::NoUrl);
         }
         let open = |(at, url): (usize, &BucketUrl)| match urls[..at].contains(url) {
-            true => Err(format!("the cold store {url} is named twice")),
-            false => Bucket::open(url, credentials, variables)
-                .map_err(|why| format!("the cold store {url} cannot be used: {why}")),
+            true => Err(OpenError::NamedTwice { url: url.to_string() }),
+            false => Bucket::open(url, credentials, variables).map_err(|cause| {
+                OpenError::Unusable { url: url.to_string(), cause: Box::new(cause) }
+            }),
         };
         urls.iter().enumerate().map(open).collect::<Result<_, _>>().map(Self)
     }

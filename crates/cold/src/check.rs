@@ -1,15 +1,16 @@
-//! `cold check`: reads each pack from each bucket, follows each pointer, and lists the objects that the catalogue does not name.
+//! `cold check`: reads each pack from each bucket, follows each pointer, and lists the objects that the pack index does not name.
 
 use std::collections::BTreeMap;
 
-use base::error::WireError;
 use base::sync::lock;
 use engine::execution::COLD_KINDS;
+use futures_util::future::BoxFuture;
+use rpc::error::WireError;
 use store::packs::{ClosedQuery, Pack, PackQuery, PackState};
 use uuid::Uuid;
 
-use crate::catalogue::{ALL_SLOTS, Catalogue, ColdRun, RUNS_PAGE, may_be_named};
 use crate::failure::Failure;
+use crate::pack_index::{ALL_SLOTS, ColdRun, PackIndex, RUNS_PAGE, may_be_named};
 use crate::steps::{LOST_MAX, Position, Walk};
 use crate::{Bucket, Cold, ColdError, Fault, FindingKind, Object, PackName, Step};
 
@@ -28,31 +29,37 @@ impl Cold {
     ///
     /// # Errors
     /// The store or a bucket does not answer, the token is invalid, or this server may not write.
-    pub async fn check(&self, repair: bool, token: &[u8]) -> Result<Step, WireError> {
-        if token.is_empty() {
-            self.buckets().probe().await?;
-        }
-        if repair {
-            self.may_repair().await?;
-        }
-        let (mut walk, catalogue) = (Walk::begin(token)?, self.catalogue()?);
-        while walk.position.phase <= OBJECTS && !walk.is_over() {
-            let is_done = match walk.position.phase {
-                PACKS => self.check_packs(&catalogue, repair, &mut walk).await?,
-                POINTERS => self.check_pointers(&catalogue, &mut walk).await?,
-                _ => self.check_objects(&catalogue, &mut walk).await?,
-            };
-            if is_done {
-                walk.position = Position::at(walk.position.phase + 1, Uuid::nil(), 0);
+    pub fn check<'a>(
+        &'a self,
+        repair: bool,
+        token: &'a [u8],
+    ) -> BoxFuture<'a, Result<Step, WireError>> {
+        Box::pin(async move {
+            if token.is_empty() {
+                self.buckets().probe().await?;
             }
-        }
-        let is_done = walk.position.phase > OBJECTS;
-        Ok(walk.end(is_done))
+            if repair {
+                self.may_repair().await?;
+            }
+            let (mut walk, pack_index) = (Walk::begin(token)?, self.pack_index()?);
+            while walk.position.phase <= OBJECTS && !walk.is_over() {
+                let is_done = match walk.position.phase {
+                    PACKS => self.check_packs(&pack_index, repair, &mut walk).await?,
+                    POINTERS => self.check_pointers(&pack_index, &mut walk).await?,
+                    _ => self.check_objects(&pack_index, &mut walk).await?,
+                };
+                if is_done {
+                    walk.position = Position::at(walk.position.phase + 1, Uuid::nil(), 0);
+                }
+            }
+            let is_done = walk.position.phase > OBJECTS;
+            Ok(walk.end(is_done))
+        })
     }
 
     /// Notes whether a pack is still needed, and is missing or damaged.
     pub(crate) async fn examine(&self, pack: Uuid) -> Result<(), Failure> {
-        match self.catalogue()?.0.get(pack).await?.filter(|row| row.state.takes_pointers()) {
+        match self.pack_index()?.0.get(pack).await?.filter(|row| row.state.takes_pointers()) {
             Some(row) => drop(self.copies(&row).await?),
             None => lock(&self.health).forget_damage(pack),
         }
@@ -93,20 +100,20 @@ impl Cold {
 
     async fn check_packs(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         repair: bool,
         walk: &mut Walk,
     ) -> Result<bool, Failure> {
         let mut rows =
-            catalogue.rows(PackQuery { after: walk.position.pack(), ..PackQuery::default() });
+            pack_index.rows(PackQuery { after: walk.position.pack(), ..PackQuery::default() });
         while !walk.is_over() {
             let Some(row) = rows.next().await? else { return Ok(true) };
             if row.state.takes_pointers() {
-                self.check_pack(catalogue, &row, repair, walk).await?;
+                self.check_pack(pack_index, &row, repair, walk).await?;
                 walk.step.packs += 1;
                 walk.step.bytes += row.bytes;
             } else if repair && row.state == PackState::Retired {
-                self.repair_retired(catalogue, &row, walk).await?;
+                self.repair_retired(pack_index, &row, walk).await?;
             }
             walk.position.pass_pack(row.id);
         }
@@ -115,7 +122,7 @@ impl Cold {
 
     async fn check_pack(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         row: &Pack,
         repair: bool,
         walk: &mut Walk,
@@ -123,7 +130,7 @@ impl Cold {
         let Copies { intact, losses } = self.copies(row).await?;
         // It may have been retired and deleted meanwhile.
         if losses.is_empty()
-            || !catalogue.0.get(row.id).await?.is_some_and(|it| it.state.takes_pointers())
+            || !pack_index.0.get(row.id).await?.is_some_and(|it| it.state.takes_pointers())
         {
             lock(&self.health).forget_damage(row.id);
             return Ok(());
@@ -132,7 +139,7 @@ impl Cold {
             let kind = kind_of(&error);
             match &intact {
                 Some(object) if repair => {
-                    repair_copy(catalogue, bucket, object, &error, walk).await?
+                    repair_copy(pack_index, bucket, object, &error, walk).await?
                 }
                 Some(_) => {
                     walk.find(kind, format!("{error}; --repair copies it from another bucket"))
@@ -144,7 +151,7 @@ impl Cold {
             Some(_) if repair => lock(&self.health).forget_damage(row.id),
             Some(_) => {}
             None => {
-                let lost = self.try_runs(catalogue, row, LOST_MAX).await?.lost;
+                let lost = self.try_runs(pack_index, row, LOST_MAX).await?.lost;
                 lost.into_iter().for_each(|text| walk.find(FindingKind::Lost, text));
             }
         }
@@ -154,14 +161,14 @@ impl Cold {
     /// Only a backup may need it, and it may never have had an object. So its loss is no fault.
     async fn repair_retired(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         row: &Pack,
         walk: &mut Walk,
     ) -> Result<(), Failure> {
         let Copies { intact, losses } = self.read_copies(row).await?;
         let Some(object) = intact else { return Ok(()) };
         for (bucket, error) in losses {
-            repair_copy(catalogue, bucket, &object, &error, walk).await?;
+            repair_copy(pack_index, bucket, &object, &error, walk).await?;
         }
         Ok(())
     }
@@ -169,7 +176,7 @@ impl Cold {
     /// Follows one page of pointers.
     async fn check_pointers(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         walk: &mut Walk,
     ) -> Result<bool, Failure> {
         let (from, index) = (walk.position.namespace(), walk.position.index);
@@ -193,14 +200,14 @@ impl Cold {
             after: walk.position.run(),
             limit: RUNS_PAGE,
         };
-        let page = catalogue.0.closed(query).await?;
+        let page = pack_index.0.closed(query).await?;
         let mut by_pack = BTreeMap::<Uuid, Vec<ColdRun>>::new();
-        for run in catalogue.cold_among(&page).await? {
+        for run in pack_index.cold_among(&page).await? {
             walk.step.runs += 1;
             by_pack.entry(run.pointer.pack).or_default().push(run);
         }
         for (pack, runs) in by_pack {
-            self.follow(catalogue, pack, runs, walk).await?;
+            self.follow(pack_index, pack, runs, walk).await?;
         }
         match page.last() {
             Some(last) => walk.position.pass_run(last.cursor()),
@@ -212,13 +219,13 @@ impl Cold {
     /// Reports those of the runs that are not in the pack which their pointers name.
     async fn follow(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         pack: Uuid,
         mut runs: Vec<ColdRun>,
         walk: &mut Walk,
     ) -> Result<(), Failure> {
-        let cause = match catalogue.0.get(pack).await?.filter(may_be_named) {
-            None => format!("the catalogue does not keep its pack {pack}"),
+        let cause = match pack_index.0.get(pack).await?.filter(may_be_named) {
+            None => format!("the pack index does not keep its pack {pack}"),
             Some(row) => {
                 let directory = match self.reader().directory(PackName::of(&row)).await {
                     // The first phase has reported that.
@@ -240,7 +247,7 @@ impl Cold {
         }
         // They may have been deleted or recalled meanwhile.
         let pointers =
-            catalogue.0.pointers(runs.iter().map(|run| run.key.clone()).collect()).await?;
+            pack_index.0.pointers(runs.iter().map(|run| run.key.clone()).collect()).await?;
         for (run, pointer) in runs.iter().zip(pointers) {
             if pointer.is_some_and(|(_, pointer)| pointer.pack == pack) {
                 walk.find(FindingKind::Lost, self.lost(&run.key, &cause));
@@ -249,7 +256,11 @@ impl Cold {
         Ok(())
     }
 
-    async fn check_objects(&self, catalogue: &Catalogue, walk: &mut Walk) -> Result<bool, Failure> {
+    async fn check_objects(
+        &self,
+        pack_index: &PackIndex,
+        walk: &mut Walk,
+    ) -> Result<bool, Failure> {
         let index = walk.position.index;
         let Some(bucket) = self.buckets().each().get(index as usize) else { return Ok(true) };
         let namespace = walk.position.namespace();
@@ -260,7 +271,7 @@ impl Cold {
             let mut names = Vec::from_iter(bucket.list(folder).await?.into_iter().map(|it| it.0));
             names.retain(|name| last.is_none_or(|last| *name > last));
             for generations in names.chunk_by(|one, next| one.id == next.id) {
-                check_generations(catalogue, bucket, generations, walk).await?;
+                check_generations(pack_index, bucket, generations, walk).await?;
                 if walk.is_over() {
                     return Ok(false);
                 }
@@ -275,7 +286,7 @@ fn kind_of(loss: &ColdError) -> FindingKind {
     if loss.fault == Fault::Missing { FindingKind::Missing } else { FindingKind::Damaged }
 }
 
-impl Catalogue {
+impl PackIndex {
     /// Gives a bucket a sound copy in the place of a lost one.
     pub(crate) async fn write_anew(
         &self,
@@ -288,7 +299,7 @@ impl Catalogue {
             bucket.delete(name).await?;
         }
         bucket.put(name, object.bytes()).await?;
-        // The keeper or a purge may have deleted it meanwhile.
+        // The garbage collector or a purge may have deleted it meanwhile.
         if self.0.get(name.id).await?.is_none_or(|row| PackName::of(&row) > name) {
             bucket.delete(name).await?;
         }
@@ -297,34 +308,34 @@ impl Catalogue {
 }
 
 async fn repair_copy(
-    catalogue: &Catalogue,
+    pack_index: &PackIndex,
     bucket: &Bucket,
     object: &Object,
     loss: &ColdError,
     walk: &mut Walk,
 ) -> Result<(), Failure> {
-    catalogue.write_anew(bucket, object, loss).await?;
+    pack_index.write_anew(bucket, object, loss).await?;
     let (url, was) = (bucket.url_of(object.name()), kind_of(loss).name());
     walk.find(FindingKind::Repaired, format!("{url} was {was}, and is written anew"));
     Ok(())
 }
 
 async fn check_generations(
-    catalogue: &Catalogue,
+    pack_index: &PackIndex,
     bucket: &Bucket,
     generations: &[PackName],
     walk: &mut Walk,
 ) -> Result<(), Failure> {
     let Some((newest, older)) = generations.split_last() else { return Ok(()) };
-    let (unnamed, why) = match catalogue.0.get(newest.id).await? {
+    let (unnamed, why) = match pack_index.0.get(newest.id).await? {
         Some(_) => (older, "is left from a purge that broke off; run `steadfast cold purge` again"),
         None => (
             generations,
-            "is not in the catalogue, so only a purge erases its runs; a newer database may have written it",
+            "is not in the pack index, so only a purge erases its runs; a newer database may have written it",
         ),
     };
     for name in unnamed {
-        // The keeper may have deleted it since the listing.
+        // The garbage collector may have deleted it since the listing.
         if bucket.size(*name).await.is_ok() {
             walk.find(FindingKind::Unnamed, format!("{} {why}", bucket.url_of(*name)));
         }

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use base::clock::Clock;
 use base::sync::{Mutex, lock};
+use clock::Clock;
 use store::packs::PackTotal;
 use store::{Store, StoreError};
 
-use crate::catalogue::Catalogue;
 use crate::failure::Failure;
+use crate::pack_index::PackIndex;
 use crate::status::Health;
 use crate::{Buckets, Host, Reader, Settings, Status, Tiered};
 
@@ -54,7 +54,7 @@ impl Cold {
         lock(&self.health).status(self.settings, self.host.is_recalling(), self.clock.now())
     }
 
-    /// The sums of the catalogue.
+    /// The sums of the pack index.
     ///
     /// # Errors
     /// The store cannot be read.
@@ -65,9 +65,9 @@ impl Cold {
         }
     }
 
-    pub(crate) fn catalogue(&self) -> Result<Catalogue, Failure> {
+    pub(crate) fn pack_index(&self) -> Result<PackIndex, Failure> {
         let none = || Failure::Refused("this kind of store cannot have cold runs".to_owned());
-        self.tiered.packs().map(Catalogue).ok_or_else(none)
+        self.tiered.packs().map(PackIndex).ok_or_else(none)
     }
 
     /// Whether the flags of this node and of its peers allow changes of the buckets.

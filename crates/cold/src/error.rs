@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use base::error::WireError;
+use rpc::error::WireError;
 use store::StoreError;
 use tonic::Code;
 

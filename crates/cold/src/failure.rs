@@ -1,6 +1,6 @@
-//! Why the mover, the keeper or a command has broken off.
+//! Why the mover, the garbage collector or a command has broken off.
 
-use base::error::WireError;
+use rpc::error::WireError;
 use store::StoreError;
 
 use crate::ColdError;

@@ -10,9 +10,9 @@ use store::packs::{Pack, PackQuery, PackState};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-use crate::catalogue::Catalogue;
 use crate::failure::Failure;
 use crate::owner::UNFILLED;
+use crate::pack_index::PackIndex;
 use crate::status::Witness;
 use crate::{Cold, PackName, rules};
 
@@ -38,11 +38,11 @@ pub(crate) async fn run(cold: Arc<Cold>) {
 
 /// It keeps no position, because a second pass over the same packs only costs their listings.
 async fn fill(cold: &Cold) -> Result<(), Failure> {
-    let (catalogue, store) = (cold.catalogue()?, cold.tiered());
+    let (pack_index, store) = (cold.pack_index()?, cold.tiered());
     while let Some(reason) = store.meta_get(UNFILLED).await? {
         let namespaces = BTreeSet::from_iter(cold.totals().await?.iter().map(|it| it.namespace));
         for namespace in namespaces {
-            fill_namespace(cold, &catalogue, namespace).await?;
+            fill_namespace(cold, &pack_index, namespace).await?;
         }
         if store.meta_get(UNFILLED).await? == Some(reason) {
             store.meta_put(vec![(UNFILLED.to_owned(), None)]).await?;
@@ -52,8 +52,8 @@ async fn fill(cold: &Cold) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn fill_namespace(cold: &Cold, catalogue: &Catalogue, id: Uuid) -> Result<(), Failure> {
-    let mut rows = catalogue.rows(PackQuery { namespace: Some(id), ..PackQuery::default() });
+async fn fill_namespace(cold: &Cold, pack_index: &PackIndex, id: Uuid) -> Result<(), Failure> {
+    let mut rows = pack_index.rows(PackQuery { namespace: Some(id), ..PackQuery::default() });
     let (mut folder, mut listed) = (None, BTreeMap::new());
     while let Some(row) = rows.next().await? {
         let name = PackName::of(&row);
@@ -63,20 +63,20 @@ async fn fill_namespace(cold: &Cold, catalogue: &Catalogue, id: Uuid) -> Result<
         let is_everywhere = listed.get(&name) == Some(&cold.buckets().each().len());
         if !is_everywhere && row.state != PackState::Uploading {
             let began = Instant::now();
-            copy(cold, catalogue, &row).await?;
+            copy(cold, pack_index, &row).await?;
             sleep(rules::rest(began.elapsed(), 0)).await;
         }
     }
     Ok(())
 }
 
-async fn copy(cold: &Cold, catalogue: &Catalogue, row: &Pack) -> Result<(), Failure> {
+async fn copy(cold: &Cold, pack_index: &PackIndex, row: &Pack) -> Result<(), Failure> {
     let copies = cold.read_copies(row).await?;
     let Some(object) = &copies.intact else { return cold.examine(row.id).await };
     for (bucket, loss) in &copies.losses {
         lock(&cold.health).begin_filling(bucket.url(), cold.clock.now());
         cold.may_write().await?;
-        catalogue.write_anew(bucket, object, loss).await?;
+        pack_index.write_anew(bucket, object, loss).await?;
     }
     let mut health = lock(&cold.health);
     health.forget_damage(row.id);

@@ -1,11 +1,11 @@
-//! Finds runs in the buckets alone, for `steadfast cold find`. Without the catalogue, it reads the directory of each pack.
+//! Finds runs in the buckets alone, for `steadfast cold find`. Without the pack index, it reads the directory of each pack.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use store::RecordRange;
 use store::packs::ClosedCursor;
 use uuid::Uuid;
@@ -15,7 +15,7 @@ use crate::error::ColdError;
 use crate::format::{Directory, Entry, Folder, PackName};
 use crate::reader::{Packed, Page, Reader};
 
-/// So many directories are read at a time.
+/// This many directories are read at a time.
 pub(crate) const DIRECTORIES_AT_ONCE: usize = 8;
 
 /// Which runs to find. The default finds all.
@@ -113,43 +113,49 @@ impl Search {
 impl Reader {
     /// # Errors
     /// If no bucket can be listed.
-    pub async fn find(&self, search: &Search) -> Result<Findings, ColdError> {
-        let mut unreadable = Vec::new();
-        let (buckets, folders) = self.folders(&mut unreadable).await?;
-        let limit = if search.limit == 0 { usize::MAX - 1 } else { search.limit };
-        let mut latest = Latest::new(limit.saturating_add(1));
-        for folder in folders.into_iter().rev() {
-            let names = newest_generations(&buckets, folder, &mut unreadable).await;
-            for names in names.rchunks(DIRECTORIES_AT_ONCE) {
-                let mut reads = Vec::new();
-                for name in names {
-                    reads.push(self.directory_for(search, *name, latest.floor()));
-                }
-                for read in join_all(reads).await {
-                    match read {
-                        Ok(Some(directory)) => latest.add(&directory, |entry| search.wants(entry)),
-                        Ok(None) => {}
-                        Err(error) if unreadable.contains(&error) => {}
-                        Err(error) => unreadable.push(error),
+    pub fn find<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Findings, ColdError>> {
+        Box::pin(async move {
+            let mut unreadable = Vec::new();
+            let (buckets, folders) = self.folders(&mut unreadable).await?;
+            let limit = if search.limit == 0 { usize::MAX - 1 } else { search.limit };
+            let mut latest = Latest::new(limit.saturating_add(1));
+            for folder in folders.into_iter().rev() {
+                let names = newest_generations(&buckets, folder, &mut unreadable).await;
+                for names in names.rchunks(DIRECTORIES_AT_ONCE) {
+                    let mut reads = Vec::new();
+                    for name in names {
+                        reads.push(self.directory_for(search, *name, latest.floor()));
+                    }
+                    for read in join_all(reads).await {
+                        match read {
+                            Ok(Some(directory)) => {
+                                latest.add(&directory, |entry| search.wants(entry))
+                            }
+                            Ok(None) => {}
+                            Err(error) if unreadable.contains(&error) => {}
+                            Err(error) => unreadable.push(error),
+                        }
                     }
                 }
             }
-        }
-        let mut runs = latest.into_runs();
-        let more = runs.len() > limit;
-        runs.truncate(limit);
-        Ok(Findings { runs, more, unreadable })
+            let mut runs = latest.into_runs();
+            let more = runs.len() > limit;
+            runs.truncate(limit);
+            Ok(Findings { runs, more, unreadable })
+        })
     }
 
     /// As [`Store::records`](store::Store::records).
-    pub async fn records(
-        &self,
-        run: &Found,
+    pub fn records<'a>(
+        &'a self,
+        run: &'a Found,
         range: RecordRange,
-    ) -> Result<Vec<(u64, Bytes)>, ColdError> {
-        let mut page = Page::new(range);
-        self.fill(&mut page, run.packed()).await?;
-        Ok(page.records)
+    ) -> BoxFuture<'a, Result<Vec<(u64, Bytes)>, ColdError>> {
+        Box::pin(async move {
+            let mut page = Page::new(range);
+            self.fill(&mut page, run.packed()).await?;
+            Ok(page.records)
+        })
     }
 
     /// The buckets that answer, and all their folders.

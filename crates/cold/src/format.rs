@@ -1,4 +1,4 @@
-//! The bytes of a pack, of a pointer's body and of a catalogue row's body (docs/internals/packs.md). It does no I/O.
+//! The bytes of a pack, of a pointer's body and of a pack index row's body (docs/internals/packs.md). It does no I/O.
 //!
 //! May use `error` and `work`.
 
@@ -32,7 +32,7 @@ fn take_number(bytes: &mut bytes::Bytes) -> Option<u64> {
     prost::encoding::decode_varint(bytes).ok()
 }
 
-/// Takes so many bytes from the start of `bytes`.
+/// Takes this many bytes from the start of `bytes`.
 fn take(bytes: &mut bytes::Bytes, length: u64) -> Option<bytes::Bytes> {
     let length = usize::try_from(length).ok().filter(|length| *length <= bytes.len())?;
     Some(bytes.split_to(length))

@@ -1,4 +1,4 @@
-//! What the mover and the keeper need to know of their node.
+//! What the mover and the garbage collector need to know of their node.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use engine::values::steady_time::SteadyTime;
 use engine::values::time::Timestamp;
-use prose::duration::rounded;
 use prost::Message;
 use store::{Store, StoreError};
+use text::duration::rounded;
 
 const NOTE: &str = "cold/keep";
 const GRACE: Duration = Duration::from_secs(24 * 3600);

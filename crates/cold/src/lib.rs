@@ -3,11 +3,12 @@
 //! [`Buckets`] keep packs, which a [`Builder`] makes. A [`Reader`] reads parts of them, for [`Tiered`], the store that joins
 //! packs and database, and for an [`Archive`]. [`Cold`] moves runs into packs, and deletes packs that nobody needs.
 //!
+//! The large public functions return boxed futures, because an `async fn` is compiled again in each crate that awaits it.
+//!
 //! May use `net` and all below it. It knows no shard's task and no RPC.
 
 mod archive;
 mod bucket;
-mod catalogue;
 mod check;
 mod cold;
 mod doubt;
@@ -16,16 +17,16 @@ mod failure;
 mod filler;
 mod find;
 mod format;
+mod garbage_collector;
+mod health_monitor;
 mod host;
 mod keep;
-mod keeper;
-mod lane;
 mod load;
-mod lookout;
 mod loops;
 mod mover;
 mod owner;
 mod owner_record;
+mod pack_index;
 mod purge;
 mod reader;
 mod recall;
@@ -33,6 +34,7 @@ mod remains;
 mod rules;
 #[cfg(test)]
 mod samples;
+mod scan_plan;
 mod settings;
 mod source;
 mod status;
@@ -45,7 +47,6 @@ pub use object_store;
 
 pub use self::archive::{Archive, Listing};
 pub use self::bucket::{Bucket, BucketUrl, Buckets, Credentials};
-pub use self::catalogue::{has_had_buckets, may_be_named, packs_in_use};
 pub use self::cold::Cold;
 pub use self::error::{ColdError, Fault};
 pub use self::find::{Findings, Found, Search};
@@ -54,6 +55,7 @@ pub use self::format::{
     Summary,
 };
 pub use self::host::Host;
+pub use self::pack_index::{has_had_buckets, may_be_named, packs_in_use};
 pub use self::purge::Purge;
 pub use self::reader::{ReadCounts, Reader};
 pub use self::settings::Settings;

@@ -12,14 +12,14 @@ use store::{ExecutionKey, StoreError};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-use crate::catalogue::{Catalogue, Note, RUNS_PAGE, entering};
 use crate::failure::Failure;
-use crate::lane::{Reason, Span};
+use crate::pack_index::{Note, PackIndex, RUNS_PAGE, entering};
+use crate::scan_plan::{Interval, Reason};
 use crate::source::Source;
 use crate::work::packing;
 use crate::{Builder, Cold, Object, rules};
 
-/// After so many pages, other lanes get their turn.
+/// After this many pages, other scan plans get their turn.
 const PAGES_MAX: usize = 32;
 /// One query reads journals of about this size together.
 const READ_BYTES: u64 = 1 << 20;
@@ -35,7 +35,7 @@ pub(crate) struct Load<'a> {
     builder: Builder,
     /// Each with the close time of its run.
     cuts: Vec<(Cut, Timestamp)>,
-    /// Spans may overlap.
+    /// Intervals may overlap.
     seen: BTreeSet<Uuid>,
     /// The close times of the runs that cannot move now.
     stayed: Vec<Timestamp>,
@@ -50,33 +50,36 @@ impl<'a> Load<'a> {
         Self { cold, source, delay, builder, cuts, seen, stayed, pages: 0, is_admitted: false }
     }
 
-    /// Adds the runs of a span. Returns the rest of the span if the turn is over first.
-    pub(crate) async fn fill(&mut self, mut span: Span) -> Result<Option<Span>, Failure> {
-        let catalogue = self.cold.catalogue()?;
+    /// Adds the runs of an interval. Returns the rest of the interval if the turn is over first.
+    pub(crate) async fn fill(
+        &mut self,
+        mut interval: Interval,
+    ) -> Result<Option<Interval>, Failure> {
+        let pack_index = self.cold.pack_index()?;
         while self.pages < PAGES_MAX {
             let began = Instant::now();
-            let query = self.source.query(span.after, span.before.0, RUNS_PAGE);
-            let mut page = catalogue.0.closed(query).await?;
+            let query = self.source.query(interval.after, interval.before.0, RUNS_PAGE);
+            let mut page = pack_index.0.closed(query).await?;
             let Some(end) = page.last().map(ClosedRun::cursor) else { return Ok(None) };
             self.pages += 1;
             // A sweep seldom finds anything, so it is in no hurry.
-            let counted = if span.reason == Reason::Sweep { page.len() } else { 0 };
+            let counted = if interval.reason == Reason::Sweep { page.len() } else { 0 };
             sleep(rules::rest(began.elapsed(), counted)).await;
             page.retain(|run| !run.is_cold && self.seen.insert(run.key.run_id));
-            let added = self.add_all(&catalogue, &page).await?;
+            let added = self.add_all(&pack_index, &page).await?;
             if added < page.len() {
-                span.after = page[..added].last().map_or(span.after, ClosedRun::cursor);
-                return Ok(Some(span));
+                interval.after = page[..added].last().map_or(interval.after, ClosedRun::cursor);
+                return Ok(Some(interval));
             }
-            span.after = end;
+            interval.after = end;
         }
-        Ok(Some(span))
+        Ok(Some(interval))
     }
 
     /// Returns how many of the runs are dealt with. The pack has no room for the others.
     async fn add_all(
         &mut self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         runs: &[ClosedRun],
     ) -> Result<usize, Failure> {
         if let Some(first) = runs.first().filter(|_| !self.is_admitted) {
@@ -89,7 +92,7 @@ impl<'a> Load<'a> {
         let mut added = 0;
         while added < runs.len() {
             let (began, some) = (Instant::now(), one_read_of(&runs[added..]));
-            for (run, journal) in some.iter().zip(journals(catalogue, some).await?) {
+            for (run, journal) in some.iter().zip(journals(pack_index, some).await?) {
                 if !self.add(run, journal).await {
                     return Ok(added);
                 }
@@ -101,7 +104,7 @@ impl<'a> Load<'a> {
     }
 
     /// False if the pack has no room for the run.
-    async fn add(&mut self, run: &ClosedRun, journal: Result<Journal, String>) -> bool {
+    async fn add(&mut self, run: &ClosedRun, journal: Result<Journal, Unreadable>) -> bool {
         let is_gone_or_cold =
             |journal: &Journal| journal.first().is_none_or(|(_, it)| Pointer::decode(it).is_some());
         if journal.as_ref().is_ok_and(is_gone_or_cold) {
@@ -114,7 +117,7 @@ impl<'a> Load<'a> {
             Err(cause) => Err(cause),
         };
         let folded = folded.unwrap_or_else(|cause| {
-            self.cold.report_unreadable(key, &cause);
+            self.cold.report_unreadable(key, &cause.to_string());
             None
         });
         let cut =
@@ -136,17 +139,17 @@ impl<'a> Load<'a> {
         if cuts.is_empty() || cold.host.is_recalling() {
             return Ok(stayed);
         }
-        let catalogue = cold.catalogue()?;
-        catalogue.0.prepare().await?;
+        let pack_index = cold.pack_index()?;
+        pack_index.0.prepare().await?;
         let object = builder.finish(Uuid::now_v7()).await;
         let uploader = Bytes::copy_from_slice(cold.host.node().as_bytes());
         let row = object.row(PackState::Uploading, cold.clock.now().0);
         let row = Note { uploader, ..Note::default() }.written_to(row);
         let (cuts, closed): (Vec<Cut>, Vec<Timestamp>) = cuts.into_iter().unzip();
-        let mut upload = Upload { cold, catalogue, object, row };
+        let mut upload = Upload { cold, pack_index, object, row };
         let made = upload.put_and_cut(source.namespace.id, cuts).await;
         if !matches!(made, Ok(Some(_))) {
-            // If this fails too, the keeper gives the upload up.
+            // If this fails too, the garbage collector gives the upload up.
             drop(upload.give_up(made.is_ok()).await);
         }
         let made = made?.unwrap_or_else(|| vec![false; closed.len()]);
@@ -157,7 +160,7 @@ impl<'a> Load<'a> {
 
 struct Upload<'a> {
     cold: &'a Cold,
-    catalogue: Catalogue,
+    pack_index: PackIndex,
     object: Object,
     /// As it was last written.
     row: Pack,
@@ -182,7 +185,7 @@ impl Upload<'_> {
         let is_archive = namespaces.iter().any(|it| it.id == namespace && it.is_archived);
         let state = if is_archive { PackState::Archive } else { PackState::Used };
         let row = entering(&self.row, state, self.cold.clock.now());
-        let made = self.catalogue.0.cut(row, cuts).await?;
+        let made = self.pack_index.0.cut(row, cuts).await?;
         if let Some(made) = &made {
             let mut health = lock(&self.cold.health);
             health.moved_runs += made.iter().filter(|is_made| **is_made).count() as u64;
@@ -191,9 +194,9 @@ impl Upload<'_> {
         Ok(made)
     }
 
-    /// Writes the row, and then the object. While a bucket fails, it repeats both, so the catalogue gets no further rows.
+    /// Writes the row, and then the object. While a bucket fails, it repeats both, so the pack index gets no further rows.
     async fn put(&mut self) -> Result<bool, Failure> {
-        while !self.cold.host.is_recalling() && self.catalogue.0.put(self.row.clone()).await? {
+        while !self.cold.host.is_recalling() && self.pack_index.0.put(self.row.clone()).await? {
             let put = self.cold.buckets().put(self.object.name(), self.object.bytes()).await;
             let Err(error) = put else { return Ok(true) };
             // The name has other bytes for good, or the bucket loses what it takes.
@@ -206,16 +209,16 @@ impl Upload<'_> {
         Ok(false)
     }
 
-    /// Leaves the object to the keeper. If it is certain that nothing was cut, it deletes the object at once: it may have arrived
-    /// after a purge of its runs.
+    /// Leaves the object to the garbage collector. If it is certain that nothing was cut, it deletes the object at once:
+    /// it may have arrived after a purge of its runs.
     async fn give_up(&self, is_uncut: bool) -> Result<(), Failure> {
         let now = self.cold.clock.now();
-        let is_retired = match self.catalogue.0.get(self.row.id).await? {
+        let is_retired = match self.pack_index.0.get(self.row.id).await? {
             Some(row) if row.state == PackState::Uploading => {
-                self.catalogue.retire(&row, now).await?
+                self.pack_index.retire(&row, now).await?
             }
             Some(row) => row.state == PackState::Retired,
-            None => self.catalogue.retire(&Pack { revision: 0, ..self.row.clone() }, now).await?,
+            None => self.pack_index.retire(&Pack { revision: 0, ..self.row.clone() }, now).await?,
         };
         if is_retired && is_uncut {
             self.cold.buckets().delete(self.object.name()).await?;
@@ -248,42 +251,55 @@ fn one_read_of(runs: &[ClosedRun]) -> &[ClosedRun] {
     &runs[..count.count().max(1)]
 }
 
+/// Why a closed run cannot move.
+#[derive(Debug, thiserror::Error)]
+enum Unreadable {
+    #[error(transparent)]
+    Corrupt(StoreError),
+    #[error("record {0} is missing")]
+    MissingRecord(u64),
+    #[error(transparent)]
+    Fold(chunks::Error),
+    #[error("it causes a panic")]
+    Panic,
+}
+
 /// A damaged journal does not keep the others from being read.
 async fn journals(
-    catalogue: &Catalogue,
+    pack_index: &PackIndex,
     runs: &[ClosedRun],
-) -> Result<Vec<Result<Journal, String>>, StoreError> {
-    match catalogue.0.journals(runs.iter().map(|run| run.key.clone()).collect()).await {
+) -> Result<Vec<Result<Journal, Unreadable>>, StoreError> {
+    match pack_index.0.journals(runs.iter().map(|run| run.key.clone()).collect()).await {
         Err(StoreError::Corrupt { .. }) => {}
         read => return Ok(read?.into_iter().map(Ok).collect()),
     }
     let mut journals = Vec::new();
     for run in runs {
-        journals.push(match catalogue.0.journals(vec![run.key.clone()]).await {
-            Err(error @ StoreError::Corrupt { .. }) => Err(error.to_string()),
+        journals.push(match pack_index.0.journals(vec![run.key.clone()]).await {
+            Err(error @ StoreError::Corrupt { .. }) => Err(Unreadable::Corrupt(error)),
             read => Ok(read?.pop().unwrap_or_default()),
         });
     }
     Ok(journals)
 }
 
-fn records_of(journal: Journal) -> Result<Vec<Bytes>, String> {
+fn records_of(journal: Journal) -> Result<Vec<Bytes>, Unreadable> {
     let record = |((seq, record), wanted): ((u64, Bytes), u64)| {
-        (seq == wanted).then_some(record).ok_or_else(|| format!("record {wanted} is missing"))
+        (seq == wanted).then_some(record).ok_or(Unreadable::MissingRecord(wanted))
     };
     journal.into_iter().zip(1..).map(record).collect()
 }
 
 /// `None` if the run must stay for now.
-async fn stub(key: &ExecutionKey, records: &[Bytes]) -> Result<Option<Bytes>, String> {
+async fn stub(key: &ExecutionKey, records: &[Bytes]) -> Result<Option<Bytes>, Unreadable> {
     let (key, journal) = (key.clone(), Journal::from_iter((1..).zip(records.iter().cloned())));
     // An envelope of a few bytes may take long to fold.
     let bytes = records.iter().map(|record| chunks::size_of(record, chunks::View::Lean)).sum();
     // A journal that makes the engine panic must not stop the runs behind it.
     let fold = move || {
         let fold = || chunks::fold(&key, None, &journal).map(|state| state.stub());
-        let stub = catch_unwind(AssertUnwindSafe(fold)).map_err(|_| "it causes a panic")?;
-        stub.map_err(|error| error.to_string())
+        let stub = catch_unwind(AssertUnwindSafe(fold)).map_err(|_| Unreadable::Panic)?;
+        stub.map_err(Unreadable::Fold)
     };
     tokio::task::consume_budget().await;
     packing(bytes, fold).await

@@ -13,20 +13,20 @@ use store::Store;
 use tokio::time::sleep;
 use uuid::Uuid;
 
-use crate::catalogue::before_all_at;
 use crate::failure::Failure;
-use crate::lane::{Lane, Span};
 use crate::load::Load;
+use crate::pack_index::before_all_at;
+use crate::scan_plan::{Interval, ScanPlan};
 use crate::source::{OwnShards, Source};
 use crate::status::Witness;
 use crate::{Cold, rules};
 
-/// Between two looks at what is in memory.
+/// Between two checks of what is in memory.
 pub(crate) const TICK: Duration = Duration::from_millis(250);
 /// With the number of a shard, the key of the note that has its cursor.
 const CURSOR: &str = "cold/cursor/";
 const STORED_EVERY: Duration = Duration::from_secs(60);
-/// Spans that are further apart get packs of their own, because a pack is found by its close times.
+/// Intervals that are further apart get packs of their own, because a pack is found by its close times.
 const DISTANCE_MAX: Duration = Duration::from_secs(3600);
 
 pub(crate) async fn run(cold: Arc<Cold>) {
@@ -61,7 +61,7 @@ impl Cold {
 struct Mover {
     shards: OwnShards,
     /// By namespace and division.
-    lanes: BTreeMap<(Uuid, Option<&'static str>), Lane>,
+    plans: BTreeMap<(Uuid, Option<&'static str>), ScanPlan>,
     /// The earliest of the shards' cursors in the store.
     stored: Timestamp,
     stored_at: Timestamp,
@@ -69,7 +69,7 @@ struct Mover {
 }
 
 impl Mover {
-    /// Gives each lane a turn. Returns whether any had work.
+    /// Gives each scan plan a turn. Returns whether any had work.
     async fn round(&mut self, cold: &Cold) -> Result<bool, Failure> {
         self.follow_shards(cold).await?;
         let namespaces = if self.shards.0.is_empty() { Vec::new() } else { cold.host.namespaces() };
@@ -77,15 +77,15 @@ impl Mover {
         let mut has_worked = false;
         for namespace in &namespaces {
             for division in COLD_KINDS.iter().map(|kind| kind.division()) {
-                let Some(lane) = self.lanes.get_mut(&(namespace.id, division)) else { continue };
+                let Some(plan) = self.plans.get_mut(&(namespace.id, division)) else { continue };
                 let source = Source { namespace, division, shards: &self.shards };
-                has_worked |= turn(cold, &source, lane).await;
+                has_worked |= turn(cold, &source, plan).await;
             }
         }
-        if !self.lanes.values().any(Lane::has_backlog) {
+        if !self.plans.values().any(ScanPlan::has_backlog) {
             lock(&cold.health).overdue_since = None;
         }
-        if self.lanes.values().all(|lane| lane.retry_at.is_none()) {
+        if self.plans.values().all(|plan| plan.retry_at.is_none()) {
             lock(&cold.health).recover(Witness::Mover);
         }
         self.store_cursors(cold).await?;
@@ -103,7 +103,7 @@ impl Mover {
             };
             self.stored = shards.0.iter().map(cursor).min().unwrap_or(Timestamp::MIN);
             self.stored_at = cold.clock.now();
-            self.lanes.clear();
+            self.plans.clear();
         }
         self.shards = shards;
         Ok(())
@@ -112,24 +112,24 @@ impl Mover {
     fn follow_namespaces(&mut self, cold: &Cold, namespaces: &[Arc<Namespace>]) {
         let writes = cold.writes();
         let has_written = std::mem::replace(&mut self.writes, writes) != writes;
-        let (now, mut before) = (cold.clock.now(), std::mem::take(&mut self.lanes));
+        let (now, mut before) = (cold.clock.now(), std::mem::take(&mut self.plans));
         for namespace in namespaces {
             let Some(delay) = rules::delay(namespace, cold.settings.after) else { continue };
             for key in COLD_KINDS.iter().map(|kind| (namespace.id, kind.division())) {
-                let lane = before.remove(&key).filter(|lane| lane.delay == delay);
-                let mut lane = lane.unwrap_or_else(|| Lane::new(delay, self.stored, now));
+                let plan = before.remove(&key).filter(|plan| plan.delay == delay);
+                let mut plan = plan.unwrap_or_else(|| ScanPlan::new(delay, self.stored, now));
                 if has_written {
-                    lane.note_close(now);
+                    plan.note_close(now);
                 }
-                lane.advance(now);
-                self.lanes.insert(key, lane);
+                plan.advance(now);
+                self.plans.insert(key, plan);
             }
         }
     }
 
     async fn store_cursors(&mut self, cold: &Cold) -> Result<(), Failure> {
         let now = cold.clock.now();
-        let progress = self.lanes.values().map(Lane::progress).min().unwrap_or(self.stored);
+        let progress = self.plans.values().map(ScanPlan::progress).min().unwrap_or(self.stored);
         if progress == self.stored || now.since(self.stored_at) < STORED_EVERY {
             return Ok(());
         }
@@ -142,24 +142,24 @@ impl Mover {
     }
 }
 
-/// Moves one pack at most. Returns whether the lane had work. After a failure, the other lanes go on.
-async fn turn(cold: &Cold, source: &Source<'_>, lane: &mut Lane) -> bool {
-    if lane.retry_at.is_some_and(|due| due > cold.clock.now()) {
+/// Moves one pack at most. Returns whether the scan plan had work. After a failure, the other scan plans go on.
+async fn turn(cold: &Cold, source: &Source<'_>, plan: &mut ScanPlan) -> bool {
+    if plan.retry_at.is_some_and(|due| due > cold.clock.now()) {
         return false;
     }
     let mut taken = Vec::new();
-    if let Err(failure) = fill_and_ship(cold, source, lane, &mut taken).await {
+    if let Err(failure) = fill_and_ship(cold, source, plan, &mut taken).await {
         let due = cold.clock.now().after(cold.mover_fails(&failure));
-        taken.into_iter().for_each(|span| lane.add(Span { due, ..span }));
-        lane.retry_at = Some(due);
+        taken.into_iter().for_each(|interval| plan.add(Interval { due, ..interval }));
+        plan.retry_at = Some(due);
         return false;
     }
-    lane.retry_at = lane.retry_at.filter(|_| taken.is_empty());
-    if let Some(horizon) = lane.horizon_to_confirm() {
+    plan.retry_at = plan.retry_at.filter(|_| taken.is_empty());
+    if let Some(horizon) = plan.horizon_to_confirm() {
         match close_beyond(cold, source, horizon).await {
             Ok(None) => {}
-            Ok(Some(closed)) => lane.note_close(closed),
-            Err(_) => lane.note_close(cold.clock.now()),
+            Ok(Some(closed)) => plan.note_close(closed),
+            Err(_) => plan.note_close(cold.clock.now()),
         }
     }
     !taken.is_empty()
@@ -168,24 +168,24 @@ async fn turn(cold: &Cold, source: &Source<'_>, lane: &mut Lane) -> bool {
 async fn fill_and_ship(
     cold: &Cold,
     source: &Source<'_>,
-    lane: &mut Lane,
-    taken: &mut Vec<Span>,
+    plan: &mut ScanPlan,
+    taken: &mut Vec<Interval>,
 ) -> Result<(), Failure> {
     let now = cold.clock.now();
-    let Some(first) = lane.take(now, |_| true) else { return Ok(()) };
+    let Some(first) = plan.take(now, |_| true) else { return Ok(()) };
     let (mut next, mut rest) = (Some(first), None);
-    let mut load = Load::new(cold, source, lane.delay);
-    while let Some(span) = next.take() {
-        taken.push(span);
-        rest = load.fill(span).await?;
+    let mut load = Load::new(cold, source, plan.delay);
+    while let Some(interval) = next.take() {
+        taken.push(interval);
+        rest = load.fill(interval).await?;
         if rest.is_none() {
-            next = lane.take(now, |span| span.distance(&first) <= DISTANCE_MAX);
+            next = plan.take(now, |interval| interval.distance(&first) <= DISTANCE_MAX);
         }
     }
     let stayed = load.ship().await?;
     let now = cold.clock.now();
-    stayed.into_iter().for_each(|closed| lane.stay(closed, now));
-    rest.into_iter().for_each(|rest| lane.add(Span { due: now, ..rest }));
+    stayed.into_iter().for_each(|closed| plan.stay(closed, now));
+    rest.into_iter().for_each(|rest| plan.add(Interval { due: now, ..rest }));
     Ok(())
 }
 
@@ -195,6 +195,6 @@ async fn close_beyond(
     horizon: Timestamp,
 ) -> Result<Option<Timestamp>, Failure> {
     let runs =
-        cold.catalogue()?.0.closed(source.query(before_all_at(horizon.0), i64::MAX, 1)).await?;
+        cold.pack_index()?.0.closed(source.query(before_all_at(horizon.0), i64::MAX, 1)).await?;
     Ok(runs.first().and_then(|run| run.row.close_time).map(Timestamp))
 }

@@ -3,19 +3,20 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base::error::WireError;
 use base::sync::lock;
 use bytes::Bytes;
 use engine::values::time::Timestamp;
+use futures_util::future::BoxFuture;
 use prost::Message;
+use rpc::error::WireError;
 use store::Store;
 use store::packs::{COPY_NOTE, Pack};
 use uuid::Uuid;
 
-use crate::catalogue::first_id_at;
 use crate::doubt::{Cause, Doubt};
 use crate::failure::Failure;
 use crate::owner_record::OwnerRecord;
+use crate::pack_index::first_id_at;
 use crate::status::Witness;
 use crate::{Bucket, Cold, PackName, strangers};
 
@@ -98,7 +99,7 @@ impl Cold {
     /// Asked before a move: a place that has lost packs may lose the next one, too.
     pub(crate) async fn trusts_buckets(&self) -> Result<(), Failure> {
         let adopted = self.confirm_owner(true).await?.adopted();
-        match self.losses(&self.catalogue()?.sample(adopted).await?).await?.pop() {
+        match self.losses(&self.pack_index()?.sample(adopted).await?).await?.pop() {
             Some(doubt) => Err(doubt.into()),
             None => Ok(()),
         }
@@ -136,36 +137,41 @@ impl Cold {
     ///
     /// # Errors
     /// The store or a bucket does not answer, or this server may not write.
-    pub async fn adopt(&self, is_dry_run: bool) -> Result<Vec<String>, WireError> {
-        self.nodes_may_write().await?;
-        let mut survey = self.survey().await?;
-        let mut doubts = self.doubts(&survey).await?;
-        if !doubts.iter().any(|doubt| matches!(doubt.cause, Cause::Lacks(_))) {
-            doubts.extend(self.losses(&self.catalogue()?.sample(survey.adopted()).await?).await?);
-        }
-        let mut said = Vec::from_iter(doubts.iter().map(|it| format!("{} {}", it.url, it.cause)));
-        if said.is_empty() {
-            said.extend(self.objection_to_purge(&survey).await?);
-        }
-        if !is_dry_run {
-            if survey.own.has_counters() {
-                let last = survey
-                    .owner_records()
-                    .map(|it| it.adoptions)
-                    .fold(survey.own.adoptions, u64::max);
-                survey.own.adoptions = last.saturating_add(1);
+    pub fn adopt(&self, is_dry_run: bool) -> BoxFuture<'_, Result<Vec<String>, WireError>> {
+        Box::pin(async move {
+            self.nodes_may_write().await?;
+            let mut survey = self.survey().await?;
+            let mut doubts = self.doubts(&survey).await?;
+            if !doubts.iter().any(|doubt| matches!(doubt.cause, Cause::Lacks(_))) {
+                doubts.extend(
+                    self.losses(&self.pack_index()?.sample(survey.adopted()).await?).await?,
+                );
             }
-            (survey.own.contested, survey.claim.switched) = (0, 0);
-            self.claim(&survey, true).await?;
-            let id = Vec::from(first_id_at(self.clock.read().wall()));
-            self.tiered().meta_put(vec![(ADOPTED.to_owned(), Some(id.into()))]).await?;
-            let mut health = lock(&self.health);
-            health.hold_deletions(None, Timestamp::MIN);
-            for witness in [Witness::Owner, Witness::Mover, Witness::Keeper] {
-                health.recover(witness);
+            let mut said =
+                Vec::from_iter(doubts.iter().map(|it| format!("{} {}", it.url, it.cause)));
+            if said.is_empty() {
+                said.extend(self.objection_to_purge(&survey).await?);
             }
-        }
-        Ok(said)
+            if !is_dry_run {
+                if survey.own.has_counters() {
+                    let last = survey
+                        .owner_records()
+                        .map(|it| it.adoptions)
+                        .fold(survey.own.adoptions, u64::max);
+                    survey.own.adoptions = last.saturating_add(1);
+                }
+                (survey.own.contested, survey.claim.switched) = (0, 0);
+                self.claim(&survey, true).await?;
+                let id = Vec::from(first_id_at(self.clock.read().wall()));
+                self.tiered().meta_put(vec![(ADOPTED.to_owned(), Some(id.into()))]).await?;
+                let mut health = lock(&self.health);
+                health.hold_deletions(None, Timestamp::MIN);
+                for witness in [Witness::Owner, Witness::Mover, Witness::GarbageCollector] {
+                    health.recover(witness);
+                }
+            }
+            Ok(said)
+        })
     }
 
     /// Also claims new buckets, and keeps the owner records up to date. Deletions must go on in a bucket that is full, so only
@@ -205,7 +211,7 @@ impl Cold {
         let found = found.collect();
         let notes = BTreeMap::from_iter(self.tiered().meta_scan(NOTES).await?);
         let claim = notes.get(CLAIM).and_then(|it| Claim::decode(&it[..]).ok()).unwrap_or_default();
-        let identity = self.catalogue()?.0.identity().await?;
+        let identity = self.pack_index()?.0.identity().await?;
         let own = OwnerRecord::new(identity, claim.record.clone().unwrap_or_default());
         let mut survey = Survey { found, own, claim, notes };
         survey.own.contested = survey.owner_records().map(|it| it.contested).max().unwrap_or(0);
@@ -246,7 +252,7 @@ impl Cold {
     async fn doubts(&self, survey: &Survey) -> Result<Vec<Doubt>, Failure> {
         let mut doubts = Vec::new();
         if survey.found.iter().all(|found| *found == Found::Nothing) {
-            let sample = self.catalogue()?.sample(Uuid::nil()).await?;
+            let sample = self.pack_index()?.sample(Uuid::nil()).await?;
             let losses = self.losses(&sample).await?;
             if losses.len() == sample.len() {
                 doubts.extend(losses.into_iter().next());
@@ -273,7 +279,7 @@ impl Cold {
         survey: &Survey,
     ) -> Result<Option<Cause>, Failure> {
         let Some(newest) = strangers::newest_pack(bucket).await? else { return Ok(None) };
-        if self.catalogue()?.0.get(newest.id).await?.is_none() {
+        if self.pack_index()?.0.get(newest.id).await?.is_none() {
             return Ok(Some(Cause::Stranger(newest.to_string())));
         }
         Ok(match &survey.claim.record {
@@ -289,7 +295,7 @@ impl Cold {
             let name = PackName::of(row);
             // It may have been retired and deleted meanwhile.
             if buckets.lacking(name).await? == buckets.each().len()
-                && self.catalogue()?.0.get(row.id).await?.as_ref() == Some(row)
+                && self.pack_index()?.0.get(row.id).await?.as_ref() == Some(row)
             {
                 let url = buckets.each()[0].url().to_owned();
                 doubts.push(Doubt { url, cause: Cause::Lacks(name.to_string()) });

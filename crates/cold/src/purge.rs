@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use base::error::WireError;
 use engine::values::time::Timestamp;
+use futures_util::future::BoxFuture;
+use rpc::error::WireError;
 use store::ExecutionKey;
 use store::packs::{Pack, PackQuery, PackState};
 use uuid::Uuid;
 
-use crate::catalogue::{Catalogue, Note};
 use crate::failure::Failure;
+use crate::pack_index::{Note, PackIndex};
 use crate::steps::{Position, Walk};
 use crate::{Buckets, Cold, ColdError, Fault, FindingKind, Object, PackName, Step, Summary};
 
@@ -25,7 +26,7 @@ pub struct Purge {
     pub workflow_id: Option<String>,
     /// Also in archives, whose runs are meant to outlive their retention.
     pub archives: bool,
-    /// Also in the packs that the catalogue does not name, which may have all that is left of the time after a backup.
+    /// Also in the packs that the pack index does not name, which may have all that is left of the time after a backup.
     pub unnamed: bool,
     /// Only counts.
     pub is_dry_run: bool,
@@ -90,49 +91,55 @@ impl Cold {
     ///
     /// # Errors
     /// The store or a bucket does not answer, the token is invalid, or this server may not write.
-    pub async fn purge(&self, what: &Purge, token: &[u8]) -> Result<Step, WireError> {
-        let objection = match token.is_empty() {
-            true => self.why_not_purge().await,
-            false => self.may_write().await.map(|()| None),
-        };
-        let (mut walk, catalogue) = (Walk::begin(token)?, self.catalogue()?);
-        match objection {
-            Ok(None) => {}
-            Ok(Some(why)) => {
-                return Err(Failure::Refused(format!("no run is erased now: {why}")).into());
-            }
-            Err(Failure::Doubt(doubt)) if doubt.cause.is_of_bucket() => {
-                walk.find(FindingKind::Missing, doubt);
-                return Ok(walk.end(true));
-            }
-            Err(failure) => return Err(failure.into()),
-        }
-        while walk.position.phase <= VERSIONS && !walk.is_over() {
-            let is_done = match walk.position.phase {
-                PACKS => self.purge_packs(&catalogue, what, &mut walk).await?,
-                OBJECTS => self.purge_objects(&catalogue, what, &mut walk).await?,
-                _ => self.purge_versions(&catalogue, what, &mut walk).await?,
+    pub fn purge<'a>(
+        &'a self,
+        what: &'a Purge,
+        token: &'a [u8],
+    ) -> BoxFuture<'a, Result<Step, WireError>> {
+        Box::pin(async move {
+            let objection = match token.is_empty() {
+                true => self.why_not_purge().await,
+                false => self.may_write().await.map(|()| None),
             };
-            if is_done {
-                walk.position = Position::at(walk.position.phase + 1, Uuid::nil(), 0);
+            let (mut walk, pack_index) = (Walk::begin(token)?, self.pack_index()?);
+            match objection {
+                Ok(None) => {}
+                Ok(Some(why)) => {
+                    return Err(Failure::Refused(format!("no run is erased now: {why}")).into());
+                }
+                Err(Failure::Doubt(doubt)) if doubt.cause.is_of_bucket() => {
+                    walk.find(FindingKind::Missing, doubt);
+                    return Ok(walk.end(true));
+                }
+                Err(failure) => return Err(failure.into()),
             }
-        }
-        let is_done = walk.position.phase > VERSIONS;
-        Ok(walk.end(is_done))
+            while walk.position.phase <= VERSIONS && !walk.is_over() {
+                let is_done = match walk.position.phase {
+                    PACKS => self.purge_packs(&pack_index, what, &mut walk).await?,
+                    OBJECTS => self.purge_objects(&pack_index, what, &mut walk).await?,
+                    _ => self.purge_versions(&pack_index, what, &mut walk).await?,
+                };
+                if is_done {
+                    walk.position = Position::at(walk.position.phase + 1, Uuid::nil(), 0);
+                }
+            }
+            let is_done = walk.position.phase > VERSIONS;
+            Ok(walk.end(is_done))
+        })
     }
 
     async fn purge_packs(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         what: &Purge,
         walk: &mut Walk,
     ) -> Result<bool, Failure> {
         let (namespace, after) = (what.namespace, walk.position.pack());
-        let mut rows = catalogue.rows(PackQuery { namespace, after, ..PackQuery::default() });
+        let mut rows = pack_index.rows(PackQuery { namespace, after, ..PackQuery::default() });
         while let Some(row) = rows.next().await? {
             walk.position.pass_pack(row.id);
             if what.among(&row).is_some() {
-                self.purge_pack(catalogue, row, what, walk).await?;
+                self.purge_pack(pack_index, row, what, walk).await?;
             }
             if walk.is_over() {
                 return Ok(false);
@@ -143,24 +150,24 @@ impl Cold {
 
     async fn purge_pack(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         mut row: Pack,
         what: &Purge,
         walk: &mut Walk,
     ) -> Result<(), Failure> {
         // Its object may still be on the way, with runs that are deleted by now. The mover deletes one that it may not cut.
         while row.state == PackState::Uploading && !what.is_dry_run {
-            catalogue.retire(&row, self.clock.now()).await?;
-            let Some(present) = catalogue.0.get(row.id).await? else { return Ok(()) };
+            pack_index.retire(&row, self.clock.now()).await?;
+            let Some(present) = pack_index.0.get(row.id).await? else { return Ok(()) };
             row = present;
         }
         let Some(among) = what.among(&row) else { return Ok(()) };
-        let dropped = match self.drop_gone_runs(catalogue, &row, &among, what.is_dry_run).await {
+        let dropped = match self.drop_gone_runs(pack_index, &row, &among, what.is_dry_run).await {
             Err(Failure::Bucket(error)) if error.fault == Fault::Missing => {
-                return self.purge_missing(catalogue, &row, what, &error, walk).await;
+                return self.purge_missing(pack_index, &row, what, &error, walk).await;
             }
             Err(Failure::Bucket(error)) if error.fault == Fault::Damaged => {
-                self.purge_damaged(catalogue, &row, what, &error, walk).await?
+                self.purge_damaged(pack_index, &row, what, &error, walk).await?
             }
             dropped => dropped?,
         };
@@ -183,7 +190,7 @@ impl Cold {
     /// A pack that should exist may be on a disk that is not mounted, so its runs do not count as erased.
     async fn purge_missing(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         row: &Pack,
         what: &Purge,
         error: &ColdError,
@@ -193,7 +200,7 @@ impl Cold {
         if !self.buckets().generations(row.namespace, row.id).await?.is_empty() {
             return Ok(());
         }
-        if catalogue.0.get(row.id).await?.is_some_and(|it| it.state.takes_pointers()) {
+        if pack_index.0.get(row.id).await?.is_some_and(|it| it.state.takes_pointers()) {
             walk.find(FindingKind::Missing, format!("{error}; nothing is dropped from it"));
         } else if row.state == PackState::Retired && !what.is_dry_run {
             // A killed upload may have left a part of it.
@@ -205,27 +212,27 @@ impl Cold {
     /// A pack that cannot be written anew can still go as a whole.
     async fn purge_damaged(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         row: &Pack,
         what: &Purge,
         error: &ColdError,
         walk: &mut Walk,
     ) -> Result<Dropped, Failure> {
         if !matches!(what.among(row), Some(Among::All))
-            || !catalogue.naming(row, 1).await?.is_empty()
+            || !pack_index.naming(row, 1).await?.is_empty()
         {
             walk.find(FindingKind::Damaged, format!("{error}; nothing is dropped from it"));
             return Ok(Dropped::default());
         }
         if !what.is_dry_run {
-            self.retire_and_delete(catalogue, row).await?;
+            self.retire_and_delete(pack_index, row).await?;
         }
         Ok(Dropped { is_changed: true, runs: row.runs, bytes: row.bytes, kept: Vec::new() })
     }
 
     pub(crate) async fn sift(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         name: PackName,
         among: &Among<'_>,
     ) -> Result<Sifted, Failure> {
@@ -233,7 +240,7 @@ impl Cold {
         let object = self.newest_intact(name, &generations).await?;
         let mut keys = Vec::from_iter(object.entries().iter().map(|entry| entry.key.clone()));
         keys.retain(|key| among.has(key));
-        let gone = BTreeSet::from_iter(catalogue.gone_among(&keys).await?);
+        let gone = BTreeSet::from_iter(pack_index.gone_among(&keys).await?);
         keys.retain(|key| matches!(among, Among::Workflow(_)) && !gone.contains(&key.run_id));
         let is_changed = !gone.is_empty() || generations.len() > 1;
         let dropped = Dropped { is_changed, runs: gone.len() as u64, bytes: 0, kept: keys };
@@ -243,32 +250,32 @@ impl Cold {
     /// Replaces a pack by a generation without the runs that the database no longer has.
     pub(crate) async fn drop_gone_runs(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         row: &Pack,
         among: &Among<'_>,
         is_dry_run: bool,
     ) -> Result<Dropped, Failure> {
         let name = PackName::of(row);
         let Sifted { object, generations, gone, mut dropped } =
-            self.sift(catalogue, name, among).await?;
+            self.sift(pack_index, name, among).await?;
         if is_dry_run {
             return Ok(dropped);
         }
         // Runs expire as soon as their pack is an archive. If that is news, those that are gone may be meant to stay in it.
         let is_archive = |row: &Pack| row.state == PackState::Archive;
-        if !is_archive(row) && catalogue.0.get(row.id).await?.as_ref().is_some_and(is_archive) {
+        if !is_archive(row) && pack_index.0.get(row.id).await?.as_ref().is_some_and(is_archive) {
             return Err(has_changed(row));
         }
         let before = object.bytes().len() as u64;
         if gone.len() == object.entries().len() {
-            self.retire_and_delete(catalogue, row).await?;
+            self.retire_and_delete(pack_index, row).await?;
             dropped.bytes = before;
         } else if dropped.is_changed {
             let next = self.replace(&object, gone, &generations).await?;
-            self.describe(catalogue, &next).await?;
+            self.describe(pack_index, &next).await?;
             dropped.bytes = before.saturating_sub(next.bytes().len() as u64);
         } else if object.name() > name {
-            self.describe(catalogue, &object).await?;
+            self.describe(pack_index, &object).await?;
         }
         Ok(dropped)
     }
@@ -319,29 +326,29 @@ impl Cold {
     }
 
     /// Makes a pack's row describe a newer generation.
-    async fn describe(&self, catalogue: &Catalogue, object: &Object) -> Result<(), Failure> {
+    async fn describe(&self, pack_index: &PackIndex, object: &Object) -> Result<(), Failure> {
         let name = object.name();
-        while let Some(row) = catalogue.0.get(name.id).await? {
+        while let Some(row) = pack_index.0.get(name.id).await? {
             let next = Pack { revision: row.revision + 1, ..object.row(row.state, row.since) };
             let runs = BTreeSet::from_iter(object.entries().iter().map(|entry| entry.key.run_id));
             let note = Note::of(&row).excluding(&Note::of(&row).excluded() & &runs);
             if PackName::of(&row).generation >= name.generation
-                || catalogue.0.put(note.written_to(next)).await?
+                || pack_index.0.put(note.written_to(next)).await?
             {
                 return Ok(());
             }
         }
-        // The keeper has deleted the pack meanwhile.
+        // The garbage collector has deleted the pack meanwhile.
         Ok(self.buckets().delete(name).await?)
     }
 
-    async fn retire_and_delete(&self, catalogue: &Catalogue, row: &Pack) -> Result<(), Failure> {
+    async fn retire_and_delete(&self, pack_index: &PackIndex, row: &Pack) -> Result<(), Failure> {
         if may_still_arrive(self.buckets(), row).await? {
-            // The row stays, and leads the keeper or the next purge to the late object.
+            // The row stays, and leads the garbage collector or the next purge to the late object.
             return self.delete_generations(row).await;
         }
-        match retired(catalogue, row, self.clock.now()).await? {
-            Some(row) => self.delete_pack(catalogue, &row).await,
+        match retired(pack_index, row, self.clock.now()).await? {
+            Some(row) => self.delete_pack(pack_index, &row).await,
             None => Ok(()),
         }
     }
@@ -354,14 +361,14 @@ async fn may_still_arrive(buckets: &Buckets, row: &Pack) -> Result<bool, ColdErr
     Ok(row.state == PackState::Retired && (name.generation > 1 || buckets.lacking(name).await? > 0))
 }
 
-/// Retires a pack, unless the keeper has been first. Returns its row, if it still has one.
+/// Retires a pack, unless the garbage collector has been first. Returns its row, if it still has one.
 async fn retired(
-    catalogue: &Catalogue,
+    pack_index: &PackIndex,
     row: &Pack,
     now: Timestamp,
 ) -> Result<Option<Pack>, Failure> {
-    catalogue.retire(row, now).await?;
-    match catalogue.0.get(row.id).await? {
+    pack_index.retire(row, now).await?;
+    match pack_index.0.get(row.id).await? {
         Some(present) if present.state != PackState::Retired => Err(has_changed(row)),
         present => Ok(present),
     }
@@ -376,27 +383,27 @@ mod tests {
     use store::{MemoryStore, Store as _};
 
     use super::*;
-    use crate::catalogue::entering;
+    use crate::pack_index::entering;
     use crate::samples;
 
     const NOW: Timestamp = Timestamp(7);
 
-    /// A catalogue, and the row that a purge has read before the keeper gave it this state.
-    async fn changed_to(state: PackState) -> (Catalogue, Pack) {
-        let catalogue = Catalogue(MemoryStore::new().packs().unwrap());
-        catalogue.0.prepare().await.unwrap();
+    /// A pack index, and the row that a purge has read before the garbage collector gave it this state.
+    async fn changed_to(state: PackState) -> (PackIndex, Pack) {
+        let pack_index = PackIndex(MemoryStore::new().packs().unwrap());
+        pack_index.0.prepare().await.unwrap();
         let row = samples::pack(1, &[(1, 1, 10)]).await.row(PackState::Used, 0);
-        assert!(catalogue.0.put(row.clone()).await.unwrap());
-        assert!(catalogue.0.put(entering(&row, state, NOW)).await.unwrap());
-        (catalogue, row)
+        assert!(pack_index.0.put(row.clone()).await.unwrap());
+        assert!(pack_index.0.put(entering(&row, state, NOW)).await.unwrap());
+        (pack_index, row)
     }
 
     #[tokio::test]
-    async fn a_purge_goes_on_if_the_keeper_has_retired_or_deleted_its_pack() {
-        let (catalogue, row) = changed_to(PackState::Retired).await;
-        let present = retired(&catalogue, &row, NOW).await.unwrap().unwrap();
-        assert!(catalogue.0.remove(present.id, present.revision).await.unwrap());
-        assert_eq!(retired(&catalogue, &row, NOW).await.unwrap(), None);
+    async fn a_purge_goes_on_if_the_garbage_collector_has_retired_or_deleted_its_pack() {
+        let (pack_index, row) = changed_to(PackState::Retired).await;
+        let present = retired(&pack_index, &row, NOW).await.unwrap().unwrap();
+        assert!(pack_index.0.remove(present.id, present.revision).await.unwrap());
+        assert_eq!(retired(&pack_index, &row, NOW).await.unwrap(), None);
     }
 
     #[tokio::test]
@@ -419,9 +426,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_purge_spares_a_pack_that_has_become_an_archive() {
-        let (catalogue, row) = changed_to(PackState::Archive).await;
-        let error = retired(&catalogue, &row, NOW).await.unwrap_err();
+        let (pack_index, row) = changed_to(PackState::Archive).await;
+        let error = retired(&pack_index, &row, NOW).await.unwrap_err();
         assert!(error.to_string().contains("has changed during the purge"), "{error}");
-        assert_eq!(catalogue.0.get(row.id).await.unwrap().unwrap().state, PackState::Archive);
+        assert_eq!(pack_index.0.get(row.id).await.unwrap().unwrap().state, PackState::Archive);
     }
 }

@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
-use base::error::WireError;
 use base::sync::lock;
 use bytes::Bytes;
 use engine::execution::COLD_KINDS;
-use prose::{counted, size};
+use futures_util::future::BoxFuture;
+use rpc::error::WireError;
 use store::Store;
 use store::packs::{Pack, PackQuery, PackState, Recall};
+use text::{counted, size};
 use tokio::time::{Instant, sleep};
 
-use crate::catalogue::{Catalogue, ColdRun, Note, RUNS_PAGE, before_all_at, may_be_named};
 use crate::failure::Failure;
 use crate::mover::TICK;
+use crate::pack_index::{ColdRun, Note, PackIndex, RUNS_PAGE, before_all_at, may_be_named};
 use crate::source::{OwnShards, Source};
 use crate::status::Witness;
 use crate::steps::{LOST_MAX, Walk};
@@ -54,7 +55,7 @@ impl Cold {
 
     /// Returns whether the shards have no cold run now.
     async fn recall_from(&self, shards: &OwnShards) -> Result<bool, Failure> {
-        let catalogue = self.catalogue()?;
+        let pack_index = self.pack_index()?;
         // After this, a cut whose answer was lost has either been made or never will be.
         self.tiered().meta_put(Vec::new()).await?;
         let mut is_complete = true;
@@ -67,12 +68,13 @@ impl Cold {
                         return Ok(false);
                     }
                     let began = Instant::now();
-                    let page = catalogue.0.closed(source.query(after, i64::MAX, RUNS_PAGE)).await?;
+                    let page =
+                        pack_index.0.closed(source.query(after, i64::MAX, RUNS_PAGE)).await?;
                     let Some(last) = page.last() else { break };
                     after = last.cursor();
-                    let runs = catalogue.cold_among(&page).await?;
+                    let runs = pack_index.cold_among(&page).await?;
                     let count = runs.len();
-                    is_complete &= self.recall_runs(&catalogue, shards, runs).await? == count;
+                    is_complete &= self.recall_runs(&pack_index, shards, runs).await? == count;
                     sleep(rules::rest(began.elapsed(), count)).await;
                 }
             }
@@ -84,7 +86,7 @@ impl Cold {
     /// Returns how many are back.
     async fn recall_runs(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         shards: &OwnShards,
         mut runs: Vec<ColdRun>,
     ) -> Result<usize, Failure> {
@@ -109,7 +111,7 @@ impl Cold {
                     records,
                 }));
             }
-            let made = catalogue.0.recall(recalls).await?.into_iter().filter(|it| *it).count();
+            let made = pack_index.0.recall(recalls).await?.into_iter().filter(|it| *it).count();
             lock(&self.health).recalled_runs += made as u64;
             recalled += made;
         }
@@ -120,34 +122,36 @@ impl Cold {
     ///
     /// # Errors
     /// The store or a bucket does not answer, the token is invalid, or the mode is off.
-    pub async fn recall(&self, token: &[u8]) -> Result<Step, WireError> {
-        let (mut walk, catalogue) = (Walk::begin(token)?, self.catalogue()?);
-        let mut rows =
-            catalogue.rows(PackQuery { after: walk.position.pack(), ..PackQuery::default() });
-        while let Some(row) = rows.next().await? {
-            let (id, mut row) = (row.id, Some(row));
-            while let Some(present) = &row
-                && !self.free(&catalogue, present, &mut walk).await?
-            {
+    pub fn recall<'a>(&'a self, token: &'a [u8]) -> BoxFuture<'a, Result<Step, WireError>> {
+        Box::pin(async move {
+            let (mut walk, pack_index) = (Walk::begin(token)?, self.pack_index()?);
+            let mut rows =
+                pack_index.rows(PackQuery { after: walk.position.pack(), ..PackQuery::default() });
+            while let Some(row) = rows.next().await? {
+                let (id, mut row) = (row.id, Some(row));
+                while let Some(present) = &row
+                    && !self.free(&pack_index, present, &mut walk).await?
+                {
+                    if walk.is_over() {
+                        return Ok(walk.end(false));
+                    }
+                    sleep(TICK).await;
+                    row = pack_index.0.get(id).await?;
+                }
+                walk.position.pass_pack(id);
                 if walk.is_over() {
                     return Ok(walk.end(false));
                 }
-                sleep(TICK).await;
-                row = catalogue.0.get(id).await?;
             }
-            walk.position.pass_pack(id);
-            if walk.is_over() {
-                return Ok(walk.end(false));
-            }
-        }
-        self.tell_what_stays(&mut walk).await?;
-        Ok(walk.end(true))
+            self.tell_what_stays(&mut walk).await?;
+            Ok(walk.end(true))
+        })
     }
 
     /// Returns whether there is nothing more to wait for.
     async fn free(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         row: &Pack,
         walk: &mut Walk,
     ) -> Result<bool, Failure> {
@@ -155,14 +159,14 @@ impl Cold {
             return Err(Failure::Refused("the recall has been stopped".to_owned()));
         }
         if row.state == PackState::Uploading {
-            return Ok(catalogue.retire(row, self.clock.now()).await?);
+            return Ok(pack_index.retire(row, self.clock.now()).await?);
         }
         if !may_be_named(row) {
             return Ok(true);
         }
-        let mut naming = self.try_runs(catalogue, row, 1).await?;
+        let mut naming = self.try_runs(pack_index, row, 1).await?;
         if !naming.lost.is_empty() {
-            naming = self.try_runs(catalogue, row, LOST_MAX).await?;
+            naming = self.try_runs(pack_index, row, LOST_MAX).await?;
         }
         if naming.count > naming.lost.len() {
             return Ok(false);
@@ -179,12 +183,12 @@ impl Cold {
         let is_freed = match row.state {
             PackState::Archive => {
                 let next = Pack { revision: row.revision + 1, ..row.clone() };
-                catalogue
+                pack_index
                     .0
                     .put(Note { is_recalled: true, ..Note::of(row) }.written_to(next))
                     .await?
             }
-            _ => catalogue.retire(row, self.clock.now()).await?,
+            _ => pack_index.retire(row, self.clock.now()).await?,
         };
         if is_freed {
             walk.step.packs += 1;

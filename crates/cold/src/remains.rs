@@ -1,12 +1,12 @@
-//! The end of a purge: the objects to which the catalogue does not lead, and the old versions that a bucket keeps.
+//! The end of a purge: the objects to which the pack index does not lead, and the old versions that a bucket keeps.
 
-use prose::counted;
 use store::packs::{Pack, PackState};
+use text::counted;
 use uuid::Uuid;
 
 use crate::bucket::Versioned;
-use crate::catalogue::Catalogue;
 use crate::failure::Failure;
+use crate::pack_index::PackIndex;
 use crate::purge::{Among, Sifted};
 use crate::steps::{Position, Walk};
 use crate::{Bucket, Cold, Fault, FindingKind, PackName, Purge};
@@ -15,7 +15,7 @@ impl Cold {
     /// Returns whether all objects are dealt with.
     pub(crate) async fn purge_objects(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         what: &Purge,
         walk: &mut Walk,
     ) -> Result<bool, Failure> {
@@ -26,9 +26,9 @@ impl Cold {
             let mut names = Vec::from_iter(self.buckets().list(folder).await?.into_keys());
             names.retain(|name| Some(*name) > last);
             for generations in Vec::from_iter(names.chunk_by(|one, next| one.id == next.id)) {
-                let purged = match catalogue.0.get(generations[0].id).await? {
+                let purged = match pack_index.0.get(generations[0].id).await? {
                     Some(row) => self.purge_outdated(&row, generations, what, walk).await,
-                    None => self.purge_unnamed(catalogue, generations[0], what, walk).await,
+                    None => self.purge_unnamed(pack_index, generations[0], what, walk).await,
                 };
                 match purged {
                     // Somebody has deleted it since the listing.
@@ -74,20 +74,20 @@ impl Cold {
 
     async fn purge_unnamed(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         name: PackName,
         what: &Purge,
         walk: &mut Walk,
     ) -> Result<(), Failure> {
         let among = what.workflow_id.as_deref().map_or(Among::All, Among::Workflow);
         let Sifted { object, generations, gone, mut dropped } =
-            self.sift(catalogue, name, &among).await?;
+            self.sift(pack_index, name, &among).await?;
         if !gone.is_empty()
             && let Some((kind, flags)) = self.spares_unnamed(name, what)
         {
             let runs = counted(gone.len(), "run");
             let text = format!(
-                "{name} is not in the catalogue, as after a restore, and has {runs} that the database does not have. \
+                "{name} is not in the pack index, as after a restore, and has {runs} that the database does not have. \
                  `steadfast cold find` reads such runs, and {flags} erases them"
             );
             walk.find(kind, text);
@@ -124,7 +124,7 @@ impl Cold {
     /// Goes through one page of one bucket. Returns whether all buckets are dealt with.
     pub(crate) async fn purge_versions(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         what: &Purge,
         walk: &mut Walk,
     ) -> Result<bool, Failure> {
@@ -144,7 +144,7 @@ impl Cold {
             }
         };
         for object in &page.objects {
-            delete_versions(catalogue, bucket, object, what, walk).await?;
+            delete_versions(pack_index, bucket, object, what, walk).await?;
             walk.position.key.clone_from(&object.key);
             if walk.is_over() {
                 return Ok(false);
@@ -159,7 +159,7 @@ impl Cold {
 
 /// Only of an object that the server has deleted on purpose. The versions of one that is still needed are the way to get it back.
 async fn delete_versions(
-    catalogue: &Catalogue,
+    pack_index: &PackIndex,
     bucket: &Bucket,
     object: &Versioned,
     what: &Purge,
@@ -169,7 +169,7 @@ async fn delete_versions(
     let name = object.deleted_pack().filter(|name| !name.namespace.is_nil());
     let Some(name) = name else { return Ok(()) };
     let is_needed = |row: Pack| row.state != PackState::Retired && PackName::of(&row) <= name;
-    if catalogue.0.get(name.id).await?.is_some_and(is_needed) {
+    if pack_index.0.get(name.id).await?.is_some_and(is_needed) {
         return Ok(());
     }
     for version in &object.versions {

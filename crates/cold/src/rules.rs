@@ -29,7 +29,7 @@ pub(crate) fn pause_after_failures(failing: Duration) -> Duration {
     (failing / 4).clamp(SECOND / 4, 30 * SECOND)
 }
 
-/// The pause before the next look at a run that has had to stay for this long.
+/// The pause before the next check of a run that has had to stay for this long.
 pub(crate) fn pause_after_staying(staying: Duration) -> Duration {
     (staying / 4).clamp(SECOND / 2, HOUR)
 }
@@ -41,7 +41,7 @@ pub(crate) fn rest(worked: Duration, runs: usize) -> Duration {
     worked.min(SECOND / 10).max(at_full_rate)
 }
 
-/// Whether the keeper gives an upload up. The mover renews the row with each attempt.
+/// Whether the garbage collector gives an upload up. The mover renews the row with each attempt.
 pub(crate) fn is_abandoned(row: &Pack, has_uploader: bool, now: Timestamp) -> bool {
     // The leader may not have heard of a node that has just joined.
     now.since(Timestamp(row.since)) >= if has_uploader { HOUR } else { 3 * SECOND }
@@ -52,9 +52,9 @@ pub(crate) fn deletable_at(row: &Pack, keep: Duration, time: &SteadyTime) -> Tim
     time.certain_at(Timestamp(row.since), keep, Duration::ZERO)
 }
 
-/// The pause between two rounds of the keeper. `changed` is the time since it took over or a namespace changed, and `idle` the time
-/// since it or a shard of its node wrote.
-pub(crate) fn keepers_pause(keep: Duration, changed: Duration, idle: Duration) -> Duration {
+/// The pause between two rounds of the garbage collector. `changed` is the time since it took over or a namespace changed, and
+/// `idle` the time since it or a shard of its node wrote.
+pub(crate) fn collection_pause(keep: Duration, changed: Duration, idle: Duration) -> Duration {
     let usual = (keep / 10).max((idle / 2).min(MINUTE));
     usual.min(changed / 2).clamp(SECOND, HOUR)
 }
@@ -93,10 +93,10 @@ mod tests {
     }
 
     #[test]
-    fn the_keeper_rests_unless_something_has_changed() {
-        assert_eq!(keepers_pause(35 * DAY, DAY, Duration::ZERO), HOUR);
-        assert_eq!(keepers_pause(35 * DAY, Duration::ZERO, DAY), SECOND);
-        assert_eq!(keepers_pause(SECOND, DAY, Duration::ZERO), SECOND);
-        assert_eq!(keepers_pause(SECOND, DAY, DAY), MINUTE);
+    fn the_garbage_collector_rests_unless_something_has_changed() {
+        assert_eq!(collection_pause(35 * DAY, DAY, Duration::ZERO), HOUR);
+        assert_eq!(collection_pause(35 * DAY, Duration::ZERO, DAY), SECOND);
+        assert_eq!(collection_pause(SECOND, DAY, Duration::ZERO), SECOND);
+        assert_eq!(collection_pause(SECOND, DAY, DAY), MINUTE);
     }
 }

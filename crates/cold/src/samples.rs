@@ -40,7 +40,7 @@ pub(crate) fn run(number: u32) -> (ExecutionKey, Row) {
     (ExecutionKey { slot: 7, namespace: NAMESPACE, kind: 0, id, run_id }, row)
 }
 
-/// So many records of a run. Each has this size, and begins with both numbers.
+/// This many records of a run. Each has this size, and begins with both numbers.
 pub(crate) fn records(number: u32, count: usize, size: usize) -> Vec<Bytes> {
     let record = |seq| {
         let mut record = format!("run {number}, record {seq}").into_bytes();

@@ -24,7 +24,7 @@ impl OwnShards {
     }
 }
 
-/// The closed runs that one lane follows.
+/// The closed runs that one scan plan follows.
 pub(crate) struct Source<'a> {
     pub(crate) namespace: &'a Namespace,
     pub(crate) division: Option<&'static str>,

@@ -26,7 +26,7 @@ pub struct Status {
     pub behind: Duration,
     /// For how long the mover has tried in vain.
     pub stalled: Duration,
-    /// Why the keeper deletes nothing.
+    /// Why the garbage collector deletes nothing.
     pub deletions_held: Option<Trouble>,
     /// A bucket that is still getting the earlier packs.
     pub filling: Option<Trouble>,
@@ -53,9 +53,9 @@ pub struct Trouble {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Witness {
     Mover,
-    Keeper,
+    GarbageCollector,
     Filler,
-    /// The lookout, when it reads the owner records.
+    /// The health monitor, when it reads the owner records.
     Owner,
     /// Of the bucket with this index.
     Probe(usize),
@@ -71,7 +71,7 @@ pub(crate) struct Health {
     unreadable: BTreeSet<Uuid>,
     held: Option<Trouble>,
     filling: Option<Trouble>,
-    /// Whether the buckets must be compared with the catalogue, because one is new.
+    /// Whether the buckets must be compared with the pack index, because one is new.
     pub(crate) may_lack_packs: bool,
     /// When the oldest run that waits should have moved.
     pub(crate) overdue_since: Option<Timestamp>,

@@ -3,21 +3,21 @@
 
 use std::time::Duration;
 
-use base::error::WireError;
 use prost::Message;
+use rpc::error::WireError;
 use store::ExecutionKey;
 use store::packs::{ClosedCursor, Pack};
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::Cold;
-use crate::catalogue::Catalogue;
 use crate::failure::Failure;
+use crate::pack_index::PackIndex;
 
-/// A step begins no more work after this time, or with so many findings.
+/// A step begins no more work after this time, or with this many findings.
 const STEP_TIME: Duration = Duration::from_secs(2);
 const FINDINGS_MAX: usize = 200;
-/// So many lost runs of one pack are named.
+/// This many lost runs of one pack are named.
 pub(crate) const LOST_MAX: usize = 20;
 
 /// The result of one step. Its counts are those of this step alone.
@@ -51,7 +51,7 @@ pub enum FindingKind {
     Damaged,
     /// No bucket has the history of a run.
     Lost,
-    /// The catalogue does not name an object.
+    /// The pack index does not name an object.
     Unnamed,
     Repaired,
     /// Something stays in the bucket on purpose.
@@ -169,11 +169,11 @@ impl Cold {
     /// Tries to read the first runs whose pointers name a pack.
     pub(crate) async fn try_runs(
         &self,
-        catalogue: &Catalogue,
+        pack_index: &PackIndex,
         row: &Pack,
         most: usize,
     ) -> Result<Naming, Failure> {
-        let runs = catalogue.naming(row, most).await?;
+        let runs = pack_index.naming(row, most).await?;
         let mut lost = Vec::new();
         for run in &runs {
             match self.reader().journal(&run.key, run.last, &run.pointer).await {

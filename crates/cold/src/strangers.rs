@@ -5,30 +5,30 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::catalogue::first_id_at;
 use crate::failure::Failure;
 use crate::keep::Keep;
+use crate::pack_index::first_id_at;
 use crate::{Bucket, Cold, ColdError, Fault, Folder, PackName};
 
-/// A pack that the catalogue does not name shows for this long that another database uses the bucket.
+/// A pack that the pack index does not name shows for this long that another database uses the bucket.
 const COUNT_FOR: Duration = Duration::from_secs(24 * 3600);
-/// So many of the newest packs in each folder are looked up.
+/// This many of the newest packs in each folder are looked up.
 const NEWEST: usize = 64;
 
-/// A sentence about a new pack, from this id on, that the catalogue does not name.
+/// A sentence about a new pack, from this id on, that the pack index does not name.
 pub(crate) async fn of_another_writer(cold: &Cold, from: Uuid) -> Result<Option<String>, Failure> {
     let (stored, time) = (Keep::read(&**cold.tiered()).await?, cold.clock.read());
-    // The keeper may not have seen the flag yet.
+    // The garbage collector may not have seen the flag yet.
     let keep = stored.unwrap_or_default().following(cold.settings.keep, true, &time);
     let since = time.wall().before(keep.in_force().min(COUNT_FOR));
-    let (catalogue, from) = (cold.catalogue()?, from.max(first_id_at(since)));
+    let (pack_index, from) = (cold.pack_index()?, from.max(first_id_at(since)));
     let first_day = PackName { namespace: Uuid::nil(), id: from, generation: 1 }.folder().day;
     for bucket in cold.buckets().each() {
         for folder in latest_first(bucket).await?.into_iter().filter(|it| it.day >= first_day) {
             for (name, _) in bucket.list(folder).await?.into_iter().rev().take(NEWEST) {
                 // A purge may have deleted it since the listing.
                 if name.id >= from
-                    && catalogue.0.get(name.id).await?.is_none()
+                    && pack_index.0.get(name.id).await?.is_none()
                     && !bucket.size(name).await.is_err_and(|it| it.fault == Fault::Missing)
                 {
                     return Ok(Some(another_copy(&bucket.url_of(name))));

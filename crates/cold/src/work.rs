@@ -3,7 +3,7 @@
 use base::offload::{Offload, PACKING, UNPACKING};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Does work on a whole pack of so many bytes.
+/// Does work on a whole pack of this many bytes.
 pub(crate) async fn packing<T: Send + 'static>(
     bytes: usize,
     work: impl FnOnce() -> T + Send + 'static,
@@ -11,7 +11,7 @@ pub(crate) async fn packing<T: Send + 'static>(
     run(&PACKING, bytes, work).await
 }
 
-/// Inflates so many bytes for a caller who waits.
+/// Inflates this many bytes for a caller who waits.
 pub(crate) async fn unpacking<T: Send + 'static>(
     bytes: usize,
     work: impl FnOnce() -> T + Send + 'static,

@@ -40,7 +40,7 @@ use steadfast_engine as engine;
 const CYCLES: u32 = 300;
 const ROUNDS: u32 = 7;
 
-/// A run and its surroundings.
+/// A run and its context.
 struct Bench {
     state: State,
     namespace: Namespace,

@@ -1,6 +1,6 @@
 //! The rules: pure machines, matching, list filters.
 //!
-//! May use `proto`, `sdks`, `prose`, `filter` and pure libraries: no tokio, no async, no I/O, no clock, no randomness, no log lines.
+//! May use `proto`, `sdk-failures`, `text`, `filter` and pure libraries: no tokio, no async, no I/O, no clock, no randomness, no log lines.
 //! Time, random numbers and ids are arguments. Only this crate decides what an input does to an execution.
 //!
 //! Its layers, from the bottom. Each may use those before it, and `cargo xtask tidy` checks that.
@@ -54,7 +54,7 @@ pub struct Namespace {
     pub search_attributes: BTreeMap<String, search_attributes::SearchAttributeType>,
 }
 
-/// The surroundings of a step, which the step does not change.
+/// The environment of a step, which the step does not change.
 #[derive(Clone, Copy, Debug)]
 pub struct Env<'a> {
     pub namespace: &'a Namespace,

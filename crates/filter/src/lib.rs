@@ -11,7 +11,7 @@ mod matches;
 
 use std::sync::Arc;
 
-pub use prose::search::Needle;
+pub use text::search::Needle;
 use uuid::Uuid;
 
 pub use self::combine::{DEPTH_MAX, PARTS_MAX, VALUES_MAX};
@@ -56,7 +56,7 @@ pub enum Column {
     Division,
     /// A search attribute. A row with the same attribute of another type counts as a row without it.
     Attribute(Arc<str>, SearchAttributeType),
-    /// The workflow id after so many characters, for ids that are stored with a prefix; text.
+    /// The workflow id after this many characters, for ids that are stored with a prefix; text.
     IdAfter(u8),
 }
 

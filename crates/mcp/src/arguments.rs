@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use prose::{mistyped, typed};
 use serde_json::{Map, Value, json};
+use text::{mistyped, typed};
 
 use crate::error::Error;
 use crate::json::{Json, name, unmarked};
@@ -151,16 +151,32 @@ pub(crate) fn letters(word: &str) -> String {
     .to_owned()
 }
 
-/// The error says what it must be.
-fn canonical(of: Type, value: Value) -> Result<String, String> {
+/// What an argument must be, and is not.
+#[derive(Debug, thiserror::Error)]
+enum Wanted {
+    #[error("sent as a string, or its large number loses digits")]
+    NumberAsString,
+    #[error("one string")]
+    Text,
+    #[error("a whole number from 0")]
+    Count,
+    #[error("true or false")]
+    Flag,
+    #[error("one of {}", .0.join(", "))]
+    Choice(&'static [&'static str]),
+    #[error("JSON, but {0}")]
+    Json(typed::Mistake),
+}
+
+fn canonical(of: Type, value: Value) -> Result<String, Wanted> {
     let text = match (of, value) {
         (Type::Json, Value::String(text)) => return json_in(text),
         (Type::Json | Type::Text, value) if is_rounded(&value) => {
-            return Err("sent as a string, or its large number loses digits".to_owned());
+            return Err(Wanted::NumberAsString);
         }
         (Type::Json, value) => return Ok(value.to_string()),
         (_, Value::String(text)) => unmarked(text),
-        (Type::Text, Value::Array(_) | Value::Object(_)) => return Err("one string".to_owned()),
+        (Type::Text, Value::Array(_) | Value::Object(_)) => return Err(Wanted::Text),
         // Some clients send 7 as 7.0.
         (_, value) => value.to_string().trim_end_matches(".0").to_owned(),
     };
@@ -168,16 +184,16 @@ fn canonical(of: Type, value: Value) -> Result<String, String> {
         Type::Text | Type::Json => Ok(text),
         Type::Count(max) => {
             let number = typed::number::<u64>(text.trim().trim_end_matches(".0"));
-            number.map(|it| it.min(max).to_string()).ok_or("a whole number from 0".to_owned())
+            number.map(|it| it.min(max).to_string()).ok_or(Wanted::Count)
         }
         Type::Flag => match text.trim().to_lowercase().as_str() {
             "true" | "yes" | "1" => Ok("true".to_owned()),
             "false" | "no" | "0" => Ok("false".to_owned()),
-            _ => Err("true or false".to_owned()),
+            _ => Err(Wanted::Flag),
         },
         Type::Choice(words) => {
             let found = words.iter().find(|word| letters(word) == letters(&text));
-            found.map(|word| (*word).to_owned()).ok_or(format!("one of {}", words.join(", ")))
+            found.map(|word| (*word).to_owned()).ok_or(Wanted::Choice(words))
         }
     }
 }
@@ -192,12 +208,10 @@ fn is_rounded(value: &Value) -> bool {
 }
 
 /// A text that is no JSON, and does not begin like an object or a list, means itself.
-fn json_in(text: String) -> Result<String, String> {
+fn json_in(text: String) -> Result<String, Wanted> {
     match typed::json(&text).map(|json| json.trim().to_owned()) {
         Ok(json) => Ok(json),
-        Err(mistake) if text.trim_start().starts_with(['{', '[']) => {
-            Err(format!("JSON, but {mistake}"))
-        }
+        Err(mistake) if text.trim_start().starts_with(['{', '[']) => Err(Wanted::Json(mistake)),
         Err(_) => Ok(Value::String(text).to_string()),
     }
 }

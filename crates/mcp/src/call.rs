@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
-use prost::Message as _;
-use proto::steadfast::api::v1::{
-    ChangeJobsRequest, DescribeCallerRequest, DescribeCallerResponse, JobsResponse,
-    ReadJobsRequest, Role,
-};
-use proto::steadfast::jobs::v1::{Batch, Nothing, Operation, operation, outcome};
+use bytes::Bytes;
+use client::{BoxFuture, Caller, JobCaller, JobQueue, Method, Transport};
+use prost::DecodeError;
+use proto::steadfast::api::v1::{DescribeCallerRequest, DescribeCallerResponse, Role};
+use proto::steadfast::jobs::v1::Refusal;
 
 use crate::arguments::Arguments;
 use crate::error::Error;
 use crate::json::{Cut, Json};
-use crate::{Api, CLIENT_NAME, Service, Writes};
+use crate::{CLIENT_NAME, Failure, Service, Writes};
 
 /// In a grant: all namespaces, and the server itself.
 const ALL: &str = "*";
@@ -20,7 +19,7 @@ const ALL: &str = "*";
 pub(crate) type Answer = Result<Json, Error>;
 
 pub(crate) struct Call {
-    api: Arc<dyn Api>,
+    api: Arc<dyn Transport<Error = Failure>>,
     pub arguments: Arguments,
     pub caller: DescribeCallerResponse,
     pub namespace: String,
@@ -36,7 +35,8 @@ impl Call {
         };
         let named = Some(arguments.get("namespace").to_owned()).filter(|it| !it.is_empty());
         let namespace = named.or_else(|| service.namespace.clone()).unwrap_or_default();
-        let (api, caller) = (Arc::clone(&service.api), DescribeCallerResponse::default());
+        let api = Arc::clone(&service.api);
+        let caller = DescribeCallerResponse::default();
         Self { api, arguments, caller, namespace, writes: service.writes, cut }
     }
 
@@ -81,55 +81,36 @@ impl Call {
     }
 
     pub(crate) async fn ask<R: proto::Request>(&self, request: R) -> Result<R::Response, Error> {
-        let reply = self.api.call(R::SERVICE, R::METHOD, request.encode_to_vec().into()).await?;
-        let reply = R::Response::decode(reply);
-        reply.map_err(|error| Error::own(format!("The server's answer cannot be read: {error}.")))
+        client::typed::call(self, request).await
     }
 
-    pub(crate) async fn read_jobs(
-        &self,
-        queue: &str,
-        kind: operation::Kind,
-    ) -> Result<outcome::Kind, Error> {
-        let request = ReadJobsRequest { namespace: self.namespace(), batch: batch(queue, kind) };
-        outcome_of(self.ask(request).await?)
-    }
-
-    pub(crate) async fn change_jobs(
-        &self,
-        queue: &str,
-        kind: operation::Kind,
-    ) -> Result<outcome::Kind, Error> {
-        let request = ChangeJobsRequest { namespace: self.namespace(), batch: batch(queue, kind) };
-        outcome_of(self.ask(request).await?)
+    pub(crate) fn job_queue(&self, name: &str) -> JobQueue<'_, Self> {
+        JobQueue::new(self, name)
     }
 }
 
-/// Reads jobs, and takes the outcome out of this variant.
-macro_rules! read_jobs {
-    ($call:expr, $queue:expr, $kind:expr => $outcome:ident) => {
-        match $call.read_jobs($queue, $kind).await? {
-            proto::steadfast::jobs::v1::outcome::Kind::$outcome(found) => found,
-            _ => Default::default(),
-        }
-    };
-}
-pub(crate) use read_jobs;
+impl Transport for Call {
+    type Error = Error;
 
-fn batch(queue: &str, kind: operation::Kind) -> Option<Batch> {
-    let operation = Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() };
-    Some(Batch { operations: vec![operation], ..Batch::default() })
-}
-
-fn outcome_of(mut answer: JobsResponse) -> Result<outcome::Kind, Error> {
-    match answer.outcomes.pop().and_then(|outcome| outcome.kind) {
-        Some(outcome::Kind::Refusal(refusal)) => {
-            Err(Error::quoting("The job queue refuses this.", refusal.message))
-        }
-        kind => Ok(kind.unwrap_or(outcome::Kind::Done(Nothing {}))),
+    fn send(&self, method: Method, request: Bytes) -> BoxFuture<'_, Result<Bytes, Error>> {
+        Box::pin(async move { Ok(self.api.send(method, request).await?) })
     }
 }
 
-pub(crate) fn request_id() -> String {
-    uuid::Uuid::new_v4().to_string()
+impl Caller for Call {
+    fn unreadable(&self, _: Method, cause: DecodeError) -> Error {
+        Error::own(format!("The server's answer cannot be read: {cause}."))
+    }
+}
+
+impl JobCaller for Call {
+    type JobError = Error;
+
+    fn namespace(&self) -> String {
+        self.namespace.clone()
+    }
+
+    fn refused(_: &str, refusal: Refusal) -> Error {
+        Error::quoting("The job queue refuses this.", refusal.message)
+    }
 }

@@ -213,15 +213,7 @@ pub(crate) fn escaped(text: &str) -> String {
 /// Whether it looks like `<`, or cannot be seen.
 fn deceives(letter: char) -> bool {
     let is_bracket = "\u{2c2}\u{1438}\u{2039}\u{2329}\u{276e}\u{27e8}\u{3008}\u{fe64}\u{ff1c}";
-    let is_invisible = matches!(
-        letter,
-        '\u{200b}'..='\u{200f}'
-            | '\u{2028}'..='\u{202e}'
-            | '\u{2060}'..='\u{2069}'
-            | '\u{feff}'
-            | '\u{e0000}'..='\u{e01ef}'
-    );
-    is_invisible
+    text::invisible::can_hide_text(letter)
         || (letter.is_control() && !"\n\r\t".contains(letter))
         || (!letter.is_ascii() && is_bracket.contains(letter))
 }
@@ -270,7 +262,7 @@ impl From<proto::Timestamp> for Json {
 
 impl From<proto::Duration> for Json {
     fn from(span: proto::Duration) -> Self {
-        Self::Own(prose::duration::precise(span.try_into().unwrap_or_default()))
+        Self::Own(text::duration::precise(span.try_into().unwrap_or_default()))
     }
 }
 

@@ -1,7 +1,7 @@
 //! **mcp offers the API as tools for a model**, over the Model Context Protocol (docs/guides/mcp.md).
 //!
-//! May use `proto`, `prose` and `runbooks`, and nothing of the server. It decides nothing about roles: a tool calls RPCs through an
-//! [`Api`], which stands for one caller.
+//! May use `base`, `client` and `runbooks`, and nothing of the server. It decides nothing about roles: a tool calls RPCs through a
+//! [`Transport`], which stands for one caller.
 //!
 //! - `service`: the protocol, over HTTP and over the standard input.
 //! - `tools`: the list of the tools, and a file for each.
@@ -21,17 +21,14 @@ mod service;
 mod target;
 mod tools;
 
-use std::pin::Pin;
 use std::sync::Arc;
 
-use bytes::Bytes;
+pub use client::{BoxFuture, Method, Transport};
 
-pub use self::service::REQUEST_MAX;
+pub use self::service::{REQUEST_MAX, ServeError};
 
 /// The name under which the tools call the API. The audit log shows it.
 pub const CLIENT_NAME: &str = "steadfast-mcp";
-
-pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Whether the operator allows the tools that change something.
 #[derive(Debug, Clone, Copy)]
@@ -44,21 +41,11 @@ pub struct Writes {
 /// The tools, for one caller.
 #[derive(Clone)]
 pub struct Service {
-    pub api: Arc<dyn Api>,
+    /// The API, as this caller has it.
+    pub api: Arc<dyn Transport<Error = Failure>>,
     pub writes: Writes,
     /// For calls that name none. Without it, the namespace follows from the caller's roles.
     pub namespace: Option<String>,
-}
-
-/// The API, as one caller has it.
-pub trait Api: Send + Sync {
-    /// Calls a gRPC method with an encoded request, and returns the encoded reply.
-    fn call(
-        &self,
-        service: &'static str,
-        method: &'static str,
-        request: Bytes,
-    ) -> BoxFuture<'_, Result<Bytes, Failure>>;
 }
 
 /// Why a call has failed.

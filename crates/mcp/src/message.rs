@@ -1,18 +1,13 @@
 //! Any message of the API as a part of a result. Each string counts as users' text, so a new field is safe without code here.
 
-use std::sync::LazyLock;
-
+use base::descriptors;
 use bytes::Bytes;
 use prost_reflect::{
-    DescriptorPool, DynamicMessage, EnumDescriptor, FieldDescriptor, Kind, MapKey,
-    ReflectMessage as _, Value,
+    DynamicMessage, EnumDescriptor, FieldDescriptor, Kind, MapKey, ReflectMessage as _, Value,
 };
 use proto::temporal::api::common::v1::Payload;
 
 use crate::json::{Json, data, millis, name, object, word};
-
-static POOL: LazyLock<Option<DescriptorPool>> =
-    LazyLock::new(|| DescriptorPool::decode(proto::DESCRIPTOR_SET).ok());
 
 /// The items of a list or a map inside a message.
 const ITEMS_MAX: usize = 20;
@@ -36,7 +31,8 @@ const NAMES: [&str; 9] =
     ["id", "ids", "name", "type", "queue", "identity", "namespace", "app", "of"];
 
 pub(crate) fn shown<M: prost::Name>(message: &M) -> Json {
-    let descriptor = POOL.as_ref().and_then(|pool| pool.get_message_by_name(&M::full_name()));
+    let descriptor =
+        descriptors::pool().ok().and_then(|pool| pool.get_message_by_name(&M::full_name()));
     // The payloads of the copy share these bytes.
     let encoded = Bytes::from(message.encode_to_vec());
     let reflected = descriptor.and_then(|it| DynamicMessage::decode(it, encoded).ok());

@@ -13,7 +13,7 @@ use crate::json::{Cut, Json, RESULT_MAX, object};
 /// The bytes of a list. The rest of a result is for what names it, the cursor and the note.
 pub(crate) const LIST_MAX: usize = RESULT_MAX - 4000;
 const LIMIT_DEFAULT: usize = 25;
-/// One call stops after so many pages, or when it has read so many bytes. A history may have gigabytes.
+/// One call stops after this many pages, or when it has read this many bytes. A history may have gigabytes.
 const PAGES_MAX: usize = 16;
 const READ_MAX: usize = 8 << 20;
 

@@ -23,6 +23,15 @@ use crate::{Service, tools};
 /// The bytes of a request over HTTP. No model writes as much, and parsed JSON takes many times its size.
 pub const REQUEST_MAX: usize = 1 << 20;
 
+/// Why the service on the standard input has ended early.
+#[derive(Debug, thiserror::Error)]
+pub enum ServeError {
+    #[error("the input is not that of an MCP client: {0}")]
+    Handshake(Box<ServerInitializeError>),
+    #[error(transparent)]
+    Task(tokio::task::JoinError),
+}
+
 impl Service {
     /// Answers one request of the transport Streamable HTTP. The port must have checked its `Host` and its `Origin`.
     pub async fn answer<B>(
@@ -49,12 +58,12 @@ impl Service {
     /// Serves the standard input until it ends. Nothing else may write to the standard output.
     ///
     /// # Errors
-    /// In words, if the other side does not speak the protocol.
-    pub async fn serve_standard_input(self) -> Result<(), String> {
+    /// If the other side does not speak the protocol.
+    pub async fn serve_standard_input(self) -> Result<(), ServeError> {
         match self.serve(rmcp::transport::stdio()).await {
-            Ok(running) => running.waiting().await.map(drop).map_err(|error| error.to_string()),
+            Ok(running) => running.waiting().await.map(drop).map_err(ServeError::Task),
             Err(ServerInitializeError::ConnectionClosed(_)) => Ok(()),
-            Err(error) => Err(format!("the input is not that of an MCP client: {error}")),
+            Err(error) => Err(ServeError::Handshake(Box::new(error))),
         }
     }
 

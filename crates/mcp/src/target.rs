@@ -14,7 +14,7 @@ const LISTED_MAX: usize = 10;
 pub(crate) struct Target {
     pub kind: WorkKind,
     pub id: String,
-    /// Of a job.
+    /// Of a job or a scheduler.
     pub queue: String,
     /// Empty means the latest run.
     pub run_id: String,
@@ -51,6 +51,9 @@ impl Target {
         let target = match target.kind {
             WorkKind::Unspecified => target.find(call, kinds).await?,
             WorkKind::Job if target.queue.is_empty() => target.find(call, &["job"]).await?,
+            WorkKind::JobScheduler if target.queue.is_empty() => {
+                target.find(call, &["job_scheduler"]).await?
+            }
             _ => target,
         };
         if target.kind != WorkKind::Workflow {
@@ -71,6 +74,10 @@ impl Target {
         // A task queue often has the name of what runs on it.
         if found.iter().any(|it| it.kind() != WorkKind::TaskQueue) {
             found.retain(|it| it.kind() != WorkKind::TaskQueue);
+        }
+        // So does a job queue.
+        if found.iter().any(|it| it.kind() == WorkKind::JobQueue) {
+            found.retain(|it| it.kind() != WorkKind::JobScheduler || it.id != it.job_queue);
         }
         let listed = |found: &[FoundWork]| Json::from_iter(found.iter().take(LISTED_MAX).map(row));
         match found.as_slice() {

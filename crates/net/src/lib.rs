@@ -1,11 +1,8 @@
-//! Bytes on the network: [`connections`] and their limits, [`tls`], gRPC's frames ([`wire`]), and requests to other servers
-//! ([`web_client`]).
+//! Bytes on the network: the certificates of the server's ports ([`tls`]), and requests to other servers ([`web_client`]).
 //!
-//! May use `base` and all below it. It knows no RPC.
+//! May use `base` and `tls-trust`. It knows no rule, no store and no RPC.
 
-pub mod connections;
 pub mod proxy;
 pub mod tls;
 pub mod transport_error;
 pub mod web_client;
-pub mod wire;

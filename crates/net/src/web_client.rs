@@ -28,11 +28,11 @@ use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::legacy::{self, Client};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use percent_encoding::percent_decode_str;
+use tls_trust::{Authorities, HostCheck, NoCertificates, Verifier};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use tower_service::Service;
-use trust::{Authorities, HostCheck, Verifier};
 
 use crate::proxy::Proxy;
 use crate::transport_error::TransportError;
@@ -73,7 +73,7 @@ impl CaFile {
     }
 }
 
-/// A client with a pool of connections.
+/// A client with a pool of connections. Its futures are boxed, because an `async fn` is compiled again in each crate that awaits it.
 #[derive(Debug, Clone)]
 pub struct WebClient {
     plain: Client<Connector, Full<Bytes>>,
@@ -81,7 +81,7 @@ pub struct WebClient {
     secure: Arc<Mutex<Option<(Secure, Instant)>>>,
     settings: Settings,
     ca_file: Option<Arc<CaFile>>,
-    /// Replaces the network for [`Self::fetch`] and [`Self::try_fetch`].
+    /// Replaces the network for [`Self::fetch`].
     transport: Option<Arc<dyn AppTransport>>,
     refusal: Option<&'static str>,
 }
@@ -115,10 +115,23 @@ pub enum SendError {
     Broken(String),
 }
 
+/// Why there is no client for https addresses.
+#[derive(Debug, thiserror::Error)]
+enum HttpsError {
+    #[error("no trusted certificates for https: {0}")]
+    System(NoCertificates),
+    #[error("no trusted certificates for https: {variable}: {cause}")]
+    CaFile { variable: &'static str, cause: NoCertificates },
+    #[error(transparent)]
+    Config(#[from] rustls::Error),
+    #[error(transparent)]
+    Task(#[from] tokio::task::JoinError),
+}
+
 type Secure = Client<HttpsConnector<Connector>, Full<Bytes>>;
 
 impl WebClient {
-    /// Creates a client whose connections buffer at most so many bytes.
+    /// Creates a client whose connections buffer at most this many bytes.
     pub fn new(buffer_max: usize) -> Self {
         Self::with(Settings::new(buffer_max))
     }
@@ -167,38 +180,40 @@ impl WebClient {
     /// Returns the head of the answer as soon as it is there.
     ///
     /// # Errors
-    /// In words, with all causes.
-    pub async fn send(&self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>, String> {
-        self.try_send(request).await.map_err(|error| error.to_string())
-    }
-
-    async fn try_send(
+    /// It says whether the request may have arrived.
+    pub fn send(
         &self,
         mut request: Request<Full<Bytes>>,
-    ) -> Result<Response<Incoming>, SendError> {
-        if let Some(refusal) = self.refusal {
-            return Err(SendError::NotSent(refusal.to_owned()));
-        }
-        // Web application firewalls refuse a request without it.
-        request.headers_mut().entry(USER_AGENT).or_insert(HeaderValue::from_static("steadfast"));
-        if self.settings.is_for_apps {
-            request.headers_mut().append(VIA, HeaderValue::from_static(VIA_APP_CLIENT));
-        }
-        let answer = if request.uri().scheme() == Some(&Scheme::HTTPS) {
-            self.secure().await.map_err(SendError::NotSent)?.request(request)
-        } else {
-            self.plain.request(request)
-        };
-        let answer = answer.await;
-        if answer.as_ref().is_err_and(|error| is_about_certificate(error)) {
-            self.reread_certificates().await;
-        }
-        answer.map_err(|error| {
-            if error.is_connect() {
-                SendError::NotSent(whole_error(&error))
-            } else {
-                SendError::Broken(whole_error(&error))
+    ) -> BoxFuture<'_, Result<Response<Incoming>, SendError>> {
+        Box::pin(async move {
+            if let Some(refusal) = self.refusal {
+                return Err(SendError::NotSent(refusal.to_owned()));
             }
+            // Web application firewalls refuse a request without it.
+            request
+                .headers_mut()
+                .entry(USER_AGENT)
+                .or_insert(HeaderValue::from_static("steadfast"));
+            if self.settings.is_for_apps {
+                request.headers_mut().append(VIA, HeaderValue::from_static(VIA_APP_CLIENT));
+            }
+            let answer = if request.uri().scheme() == Some(&Scheme::HTTPS) {
+                let secure = self.secure().await;
+                secure.map_err(|error| SendError::NotSent(error.to_string()))?.request(request)
+            } else {
+                self.plain.request(request)
+            };
+            let answer = answer.await;
+            if answer.as_ref().is_err_and(|error| is_about_certificate(error)) {
+                self.reread_certificates().await;
+            }
+            answer.map_err(|error| {
+                if error.is_connect() {
+                    SendError::NotSent(whole_error(&error))
+                } else {
+                    SendError::Broken(whole_error(&error))
+                }
+            })
         })
     }
 
@@ -206,36 +221,30 @@ impl WebClient {
     ///
     /// # Errors
     /// As [`Self::send`], and if the body breaks off or has more than `size_max` bytes.
-    pub async fn fetch(
+    pub fn fetch(
         &self,
         request: Request<Full<Bytes>>,
         size_max: usize,
-    ) -> Result<Response<Collected<Bytes>>, String> {
-        self.try_fetch(request, size_max).await.map_err(|error| error.to_string())
-    }
-
-    /// As [`Self::fetch`]. The error says whether the request may have arrived.
-    pub async fn try_fetch(
-        &self,
-        request: Request<Full<Bytes>>,
-        size_max: usize,
-    ) -> Result<Response<Collected<Bytes>>, SendError> {
-        if let Some(transport) = &self.transport {
-            return transport.send(request).await.map_err(|error| match error {
-                TransportError::Unreachable(why) => SendError::NotSent(why),
-                TransportError::Broken(why) => SendError::Broken(why),
-            });
-        }
-        let (head, body) = self.try_send(request).await?.into_parts();
-        match Limited::new(body, size_max).collect().await {
-            Ok(body) => Ok(Response::from_parts(head, body)),
-            Err(error) => {
-                Err(SendError::Broken(format!("the answer ({}) broke off: {error}", head.status)))
+    ) -> BoxFuture<'_, Result<Response<Collected<Bytes>>, SendError>> {
+        Box::pin(async move {
+            if let Some(transport) = &self.transport {
+                return transport.send(request).await.map_err(|error| match error {
+                    TransportError::Unreachable(why) => SendError::NotSent(why),
+                    TransportError::Broken(why) => SendError::Broken(why),
+                });
             }
-        }
+            let (head, body) = self.send(request).await?.into_parts();
+            match Limited::new(body, size_max).collect().await {
+                Ok(body) => Ok(Response::from_parts(head, body)),
+                Err(error) => Err(SendError::Broken(format!(
+                    "the answer ({}) broke off: {error}",
+                    head.status
+                ))),
+            }
+        })
     }
 
-    async fn secure(&self) -> Result<Secure, String> {
+    async fn secure(&self) -> Result<Secure, HttpsError> {
         match &mut *self.secure.lock().await {
             Some((client, _)) => Ok(client.clone()),
             none => Ok(none.insert((self.new_secure().await?, Instant::now())).0.clone()),
@@ -254,10 +263,9 @@ impl WebClient {
         }
     }
 
-    async fn new_secure(&self) -> Result<Secure, String> {
+    async fn new_secure(&self) -> Result<Secure, HttpsError> {
         let (settings, ca_file) = (self.settings, self.ca_file.clone());
-        let made = tokio::task::spawn_blocking(move || secure(settings, ca_file.as_deref())).await;
-        made.map_err(|error| error.to_string())?
+        tokio::task::spawn_blocking(move || secure(settings, ca_file.as_deref())).await?
     }
 }
 
@@ -327,14 +335,14 @@ fn builder(settings: Settings) -> legacy::Builder {
 
 /// Creates a client for https addresses. This fails if there are no trusted certificates, and the next request tries
 /// again.
-fn secure(settings: Settings, ca_file: Option<&CaFile>) -> Result<Secure, String> {
-    let trusted = ca_file.map_or_else(trust::system_certificates, |CaFile { variable, path }| {
-        trust::file_certificates(path).map_err(|error| format!("{variable}: {error}"))
-    });
-    let trusted = trusted.map_err(|error| format!("no trusted certificates for https: {error}"))?;
+fn secure(settings: Settings, ca_file: Option<&CaFile>) -> Result<Secure, HttpsError> {
+    let trusted = match ca_file {
+        Some(CaFile { variable, path }) => tls_trust::file_certificates(path)
+            .map_err(|cause| HttpsError::CaFile { variable, cause })?,
+        None => tls_trust::system_certificates().map_err(HttpsError::System)?,
+    };
     let verifier = Verifier::SignedBy(Authorities::new(trusted), HostCheck::AsCurl);
-    let config =
-        verifier.into_config(rustls::DEFAULT_VERSIONS).map_err(|error| error.to_string())?;
+    let config = verifier.into_config(rustls::DEFAULT_VERSIONS)?;
     let connector =
         HttpsConnectorBuilder::new().with_tls_config(config.with_no_client_auth()).https_only();
     let tcp = Connector { proxy: Proxy::from_env().map(Arc::new), settings };

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use base::error::WireError;
 use peers::{Contact, Peers, STREAMS_LEVEL};
 use prost::Message;
+use rpc::error::WireError;
 use store::{Store, StoreError};
 use tokio::time::Instant;
 
@@ -18,7 +18,7 @@ use crate::registry::{Entries, Entry, Registries, Registry, put};
 /// The key of the registry's entry.
 pub const RAISED: &str = "format/streams";
 
-/// For so long after a failure, callers get its error, and the store is not asked.
+/// For this long after a failure, callers get its error, and the store is not asked.
 const FAILURE_HOLDS: Duration = Duration::from_secs(1);
 
 #[derive(Clone, PartialEq, Message)]

@@ -15,9 +15,11 @@ use super::Node;
 use crate::shard::{Check, ShardFault};
 
 /// How long an answer may take. Probes wait for a second by default, and should receive the reason of a failure.
-const PATIENCE: Duration = Duration::from_millis(800);
+const READY_TIMEOUT: Duration = Duration::from_millis(800);
+/// An explanation waits longer, so that it does not blame the server for one slow commit.
+const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the disk may take to say how full it is. A network disk may hang.
-const DISK_PATIENCE: Duration = Duration::from_secs(1);
+const DISK_TIMEOUT: Duration = Duration::from_secs(1);
 /// A shard that does not answer for this long is stuck. A shard that is only busy answers now and then.
 const STUCK_AFTER: Duration = Duration::from_secs(30);
 
@@ -50,7 +52,21 @@ impl Node {
     /// # Errors
     /// The first reason why not.
     pub async fn ready(&self) -> Result<(), Fault> {
-        let found = self.look_for_fault().await;
+        self.ready_within(READY_TIMEOUT).await
+    }
+
+    /// As [`Self::ready`], but a busy node gets more time, unless its fault has lasted already.
+    ///
+    /// # Errors
+    /// The first reason why the node accepts no work.
+    pub async fn ready_soon(&self) -> Result<(), Fault> {
+        let noticed = *lock(&self.fault_noticed);
+        let has_lasted = noticed.is_some_and(|at| self.clock.now().since(at) > DIAGNOSIS_TIMEOUT);
+        self.ready_within(if has_lasted { READY_TIMEOUT } else { DIAGNOSIS_TIMEOUT }).await
+    }
+
+    async fn ready_within(&self, time_max: Duration) -> Result<(), Fault> {
+        let found = self.find_fault(time_max).await;
         let mut noticed = lock(&self.fault_noticed);
         match &found {
             Ok(()) => *noticed = None,
@@ -59,7 +75,7 @@ impl Node {
         found
     }
 
-    async fn look_for_fault(&self) -> Result<(), Fault> {
+    async fn find_fault(&self, time_max: Duration) -> Result<(), Fault> {
         self.all_run()?;
         if self.peers.as_ref().is_some_and(|peers| peers.is_leaving()) {
             return Err(Fault::Stopping);
@@ -72,7 +88,7 @@ impl Node {
         {
             return Err(Fault::Apart);
         }
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + time_max;
         let check = self.shards.check();
         let (shards, written) = tokio::join!(check.answered(until), self.store_writes(until));
         match shards {
@@ -87,7 +103,7 @@ impl Node {
     /// The disk of the store. `None` if there is none, or if it does not answer.
     pub async fn disk(&self) -> Option<Disk> {
         let store = Arc::clone(&self.store);
-        let until = Instant::now() + DISK_PATIENCE;
+        let until = Instant::now() + DISK_TIMEOUT;
         // Nothing can end a call that hangs, so there is only one at a time.
         let turn = timeout_at(until, Arc::clone(&self.asking_disk).lock_owned()).await.ok()?;
         let disk = tokio::task::spawn_blocking(move || {
@@ -151,7 +167,7 @@ impl Node {
 pub(crate) struct Liveness(Mutex<Option<(Instant, Check)>>);
 
 impl Liveness {
-    /// Looks at the answers to the last check, and starts a new one if all shards have answered. Does not wait.
+    /// Reads the answers to the last check, and starts a new one if all shards have answered. Does not wait.
     fn probe(&self, now: Instant, ask: impl FnOnce() -> Check) -> Result<(), ShardFault> {
         let mut last = lock(&self.0);
         if let Some((asked_at, check)) = &mut *last

@@ -4,7 +4,7 @@
 //! - [`outbound`]: calls to Nexus handlers and apps.
 //! - [`registry`]: namespaces and other settings that all nodes share. [`deployments`], [`quotas`]: two of them, with their rules.
 //! - [`cluster`]: reports on the other nodes. [`formats`]: whether the store may have streams and chunks.
-//! - `diagnosis`: counts what is stuck. [`statistics`], [`visibility`]: what lists and charts read.
+//! - [`diagnosis`]: finds the workflows that lack a worker. [`statistics`], [`visibility`]: what lists and charts read.
 //! - `health`: whether the node accepts work. `delete_namespace`: deletes all that a deleted namespace has.
 //! - [`lost_commits`]: whether workers may know more than the store. [`time_skipping`]: a clock for tests of workflows.
 //!
@@ -38,32 +38,27 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use base::background::Vital;
-use base::clock::{Clock, SystemClock};
-use base::error::WireError;
 use base::sync::Mutex;
 use bytes::Bytes;
+use clock::{Clock, SystemClock};
 use engine::values::limits::Limits;
 use engine::values::time::Timestamp;
 use net::web_client::AppTransport;
 pub use peers;
 use proto::steadfast::api::v1::Quota;
 use proto::temporal::api::query::v1::WorkflowQueryResult;
+use rpc::error::WireError;
 use store::{ExecutionKey, Store, StoreError};
 use telemetry::metrics::Metrics;
 use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use uuid::Uuid;
 
 pub use self::calls::poll::{PolledKind, PolledWorkflowTask};
 pub use self::calls::update::{UpdateWait, UpdateWithStartError, Updated};
 use self::cluster::events::OwnEvents;
-pub use self::cluster::state::in_time;
-use self::diagnosis::census::Census;
-use self::diagnosis::diagnostician::DiagnosticianSlot;
-use self::diagnosis::running::keep_statistics;
+pub use self::cluster::state::{InTimeError, in_time};
 pub use self::diagnosis::stranded::LISTED_MAX;
-use self::diagnosis::unserved::Unserved;
 pub use self::health::Fault;
 use self::health::Liveness;
 use crate::deployments::Deployments;
@@ -82,7 +77,7 @@ use crate::registry::Registries;
 use crate::registry::namespaces::NamespaceById;
 use crate::registry::saved_views::SavedViews;
 use crate::registry::task_queues::TaskQueueConfigs;
-use crate::shard::{ShardOptions, Shards};
+use crate::shard::{ShardOptions, Shards, Streams};
 use crate::statistics::Statistics;
 use peers::Peers;
 
@@ -147,6 +142,7 @@ impl Default for NodeOptions {
 /// A node. Share it as `Arc<Node>`.
 pub struct Node {
     pub shards: Shards,
+    pub streams: Arc<Streams>,
     pub matching: Matching,
     /// `None` unless the node is a member of a cluster.
     pub peers: Option<Arc<Peers>>,
@@ -162,8 +158,6 @@ pub struct Node {
     pub quotas: Quotas,
     pub statistics: Arc<Statistics>,
     pub metrics: Arc<Metrics>,
-    census: Census,
-    diagnostician: DiagnosticianSlot,
     own_events: OwnEvents,
     pub started: Timestamp,
     /// Queries that wait for a worker's answer.
@@ -186,8 +180,6 @@ pub struct Node {
     /// The thread that asks the disk how full it is holds this lock.
     asking_disk: Arc<tokio::sync::Mutex<()>>,
     pub poll_hold_max: Duration,
-    /// Writes the statistics.
-    keeper: JoinHandle<()>,
 }
 
 /// The work that the shards hand to the parts above the node.
@@ -243,7 +235,7 @@ impl Node {
         let (batch_operations_to, batch_operations) = mpsc::unbounded_channel();
         let (function_offers_to, function_offers) = mpsc::unbounded_channel();
         let (recovering, recovered) = mpsc::channel(1);
-        let shards = Shards::start_shards(ShardOptions {
+        let (shards, streams) = Shards::start_shards(ShardOptions {
             cache_bytes_max: options.cache_bytes_max,
             limits: options.limits,
             clock: Arc::clone(&options.clock),
@@ -272,10 +264,6 @@ impl Node {
             system: SystemEndpoint::default(),
         };
         let started = options.clock.now();
-        let diagnostician = DiagnosticianSlot::default();
-        let unserved = Unserved::new(&shards, &matching, &diagnostician, started);
-        let keeper =
-            keep_statistics(statistics.clone(), store.clone(), unserved, namespaces.clone());
         let outside_calls = OutsideCalls {
             executions: Executions { shards: shards.clone(), namespaces },
             matching: matching.clone(),
@@ -292,6 +280,7 @@ impl Node {
         vital.spawn("the task that calls Nexus handlers", outside_calls.run(calls));
         let node = Arc::new(Self {
             shards,
+            streams,
             matching,
             peers,
             registries: registries.clone(),
@@ -305,8 +294,6 @@ impl Node {
             quotas,
             statistics,
             metrics,
-            census: Census::default(),
-            diagnostician,
             own_events: OwnEvents::default(),
             started,
             queries: PendingRequests::default(),
@@ -321,7 +308,6 @@ impl Node {
             fault_noticed: Mutex::default(),
             asking_disk: Arc::default(),
             poll_hold_max: options.poll_hold_max,
-            keeper,
         });
         Ok((node, Handed { batch_operations, function_offers }))
     }
@@ -344,15 +330,24 @@ impl Node {
         self.id().map(|id| Bytes::copy_from_slice(id.as_bytes())).unwrap_or_default()
     }
 
-    /// Refuses new work, ends all long polls, finishes the commits in progress, and closes the store.
+    /// [`Self::drain`], and then [`Self::close`].
     pub async fn stop(&self) {
+        self.drain().await;
+        self.close().await;
+    }
+
+    /// Refuses new work, ends all long polls, and finishes the commits in progress.
+    pub async fn drain(&self) {
         self.matching.close();
         self.shards.stop().await;
         if let Some(peers) = &self.peers {
             self.queries.abandon_all();
             peers.finish_calls().await;
         }
-        self.keeper.abort();
+    }
+
+    /// Writes the last statistics, and closes the store.
+    pub async fn close(&self) {
         if let Err(error) = self.statistics.write(self.store.as_ref()).await {
             tracing::debug!(%error, "the last statistics are not stored");
         }

@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use base::clock::Clock;
 use base::hash::HashMap;
 use base::sync::{Mutex, lock};
 use bytes::Bytes;
+use clock::Clock;
 use engine::execution::Observation;
 use engine::explain::statistics::{HOUR, Hour, KEPT, POINT, number_of};
 use engine::values::time::Timestamp;

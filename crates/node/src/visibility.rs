@@ -1,8 +1,6 @@
 //! Lists and counts of executions. Converts the text of a query to the store's filter, and the store's rows to messages
 //! of the API.
 
-use base::error::WireError;
-use base::page_token::{PageTokens, page_size};
 use bytes::Bytes;
 use engine::Namespace;
 use engine::execution::Kind;
@@ -22,6 +20,8 @@ use proto::temporal::api::enums::v1::{
 };
 use proto::temporal::api::filter::v1::StartTimeFilter;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
+use rpc::error::WireError;
+use rpc::page_token::{PageTokens, page_size};
 use serde_json::json;
 use store::{
     Column, Comparison, ExecutionKey, Filter, OrderBy, Row, SearchAttributeType, Store, StoreError,
@@ -58,7 +58,7 @@ pub fn closed_recently(status: WorkflowExecutionStatus, now: Timestamp) -> Filte
     ])
 }
 
-/// Counts by the values of columns. `None` if the store refuses so many groups.
+/// Counts by the values of columns. `None` if the store refuses this many groups.
 ///
 /// # Errors
 /// Other errors of the store.

@@ -4,7 +4,7 @@
 //! and `cluster/serve.rs` passes each to the code that answers it.
 //!
 //! - [`request`]: the kinds of requests, and their frame.
-//! - [`riders`]: news that travel with requests and responses, and need no call of their own.
+//! - [`piggyback`]: messages that travel with requests and responses, and need no call of their own.
 //! - [`transport`]: what carries them. [`network`]: the transport over TCP. [`keys`]: its mutual TLS.
 //!
 //! May use `net` and all below it.
@@ -13,8 +13,8 @@ mod departures;
 mod isolation;
 mod keys;
 mod network;
+mod piggyback;
 mod request;
-mod riders;
 mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,11 +32,11 @@ use uuid::Uuid;
 use self::departures::Departures;
 pub use self::network::{
     AUTH, BULK_LEVEL, COLD_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL,
-    SAFEGUARDS_LEVEL, SITES_LEVEL, STREAMS_LEVEL,
+    RECURRING_LEVEL, SAFEGUARDS_LEVEL, SITES_LEVEL, STREAMS_LEVEL,
 };
-pub use self::request::{Kind, Look, Looked, PeerRequest, Received, Status, id_of, refusal};
-pub use self::riders::Riders;
-use self::riders::WithRiders;
+pub use self::piggyback::Piggyback;
+use self::piggyback::PiggybackTransport;
+pub use self::request::{Kind, PeerRequest, Received, Refresh, Refreshed, Status, id_of, refusal};
 pub use self::transport::{PeerHandler, Transport, TransportError};
 
 /// Requests to a peer that has been silent for this long are given up.
@@ -92,7 +92,7 @@ pub struct Peers {
     /// Each call in progress has a receiver.
     calls: watch::Sender<()>,
     clients_away: Notify,
-    riders: Arc<OnceLock<Box<dyn Riders>>>,
+    piggyback: Arc<OnceLock<Box<dyn Piggyback>>>,
     /// How many requests this node has sent, by the number of their kind.
     made: [AtomicU64; request::KINDS_MAX],
 }
@@ -117,27 +117,30 @@ impl Changes {
 
 impl Peers {
     pub fn new(membership: Arc<dyn Membership>, transport: Arc<dyn Transport>) -> Arc<Self> {
-        let riders = Arc::default();
+        let piggyback = Arc::default();
         Arc::new(Self {
             id: membership.id(),
             views: membership.views(),
             departures: Mutex::default(),
             membership,
-            transport: Arc::new(WithRiders { transport, riders: Arc::clone(&riders) }),
+            transport: Arc::new(PiggybackTransport {
+                transport,
+                piggyback: Arc::clone(&piggyback),
+            }),
             links: watch::Sender::default(),
             is_leaving: AtomicBool::new(false),
             is_cut_off: AtomicBool::new(false),
             pinged_by: Mutex::default(),
             calls: watch::Sender::new(()),
             clients_away: Notify::new(),
-            riders,
+            piggyback,
             made: std::array::from_fn(|_| AtomicU64::new(0)),
         })
     }
 
     /// Only the first call has an effect.
-    pub fn carry(&self, riders: impl Riders + 'static) {
-        self.riders.get_or_init(|| Box::new(riders));
+    pub fn set_piggyback(&self, piggyback: impl Piggyback + 'static) {
+        self.piggyback.get_or_init(|| Box::new(piggyback));
     }
 
     /// How many calls of each kind this node has made.
@@ -357,7 +360,7 @@ impl Peers {
     /// Tells all other members that the members or the owners have changed, and waits until they have read it. One
     /// that cannot be reached finds the change with its next heartbeat, within a few seconds.
     pub async fn announce_change(&self) {
-        for (peer, response) in self.ask_all(&Look {}).await {
+        for (peer, response) in self.ask_all(&Refresh {}).await {
             if let Err(error) = response {
                 tracing::debug!(peer = peer.name, %error, "a node has not heard of a change");
             }
@@ -368,7 +371,7 @@ impl Peers {
     /// each is told until it has read it, has left or is silent, for a few seconds at most.
     pub async fn announce_registry_change(&self) {
         let tell = async |peer: Member| {
-            while !matches!(self.ask(&peer, &Look {}).await, Ok(Looked { has_failed: false }))
+            while !matches!(self.ask(&peer, &Refresh {}).await, Ok(Refreshed { has_failed: false }))
                 && self.view().member(peer.id).is_some()
                 && !self.is_silent(peer.id)
             {

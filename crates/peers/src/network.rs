@@ -5,9 +5,9 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::clock::wall_time;
 use base::sync::{Mutex, lock};
 use bytes::Bytes;
+use clock::wall_time;
 use futures_util::future::BoxFuture;
 use http::{Method, Request, Response, Uri};
 use http_body_util::{BodyExt as _, Full};
@@ -33,7 +33,7 @@ const CONNECT_TIME: Duration = Duration::from_secs(3);
 /// How many connections may be open whose key is not checked yet. A further one ends the oldest.
 const STRANGERS_MAX: usize = 64;
 /// Strangers can make a node read the members only this often.
-const LOOK_FOR_STRANGERS_EVERY: Duration = Duration::from_millis(250);
+const REFRESH_FOR_STRANGERS_EVERY: Duration = Duration::from_millis(250);
 const PING_EVERY: Duration = Duration::from_secs(5);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
 /// Each forwarded long poll has a stream. The node that has got it from its client has applied the limits.
@@ -82,6 +82,8 @@ pub const COLD_LEVEL: u32 = 6;
 pub const STREAMS_LEVEL: u32 = 7;
 /// The level of a node that also keeps replays, retries and deletions from losing or doubling work.
 pub const SAFEGUARDS_LEVEL: u32 = 8;
+/// The level of a node that also keeps the runs of recurring work, and obeys the options of schedules.
+pub const RECURRING_LEVEL: u32 = 9;
 
 impl Contact {
     /// Whether the member can own shards, and has a lower level.
@@ -122,19 +124,19 @@ impl Endpoint {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: Some(wall_time().0),
             settings,
-            level: SAFEGUARDS_LEVEL,
+            level: RECURRING_LEVEL,
         }
         .encode_to_vec()
         .into()
     }
 
     pub fn into_transport(self, membership: Arc<dyn Membership>) -> Arc<dyn Transport> {
-        let look_at = tokio::sync::Mutex::new(Instant::now());
+        let refresh_at = tokio::sync::Mutex::new(Instant::now());
         Arc::new(Network(Arc::new(Shared {
             endpoint: self,
             membership,
             connections: Mutex::default(),
-            look_at,
+            refresh_at,
         })))
     }
 }
@@ -145,13 +147,22 @@ struct Shared {
     endpoint: Endpoint,
     membership: Arc<dyn Membership>,
     connections: Mutex<BTreeMap<Uuid, Arc<Connection>>>,
-    /// When a stranger may next cause a look.
-    look_at: tokio::sync::Mutex<Instant>,
+    /// When a stranger may next cause a refresh of the members.
+    refresh_at: tokio::sync::Mutex<Instant>,
 }
 
 /// The open connection to a peer, or when and why the last attempt failed. Its lock is held while a request connects.
-type Connection = tokio::sync::Mutex<Option<Result<Sender, (Instant, String)>>>;
+type Connection = tokio::sync::Mutex<Option<Result<Sender, (Instant, ConnectError)>>>;
 type Sender = SendRequest<Full<Bytes>>;
+
+/// Why there is no connection to a peer.
+#[derive(Debug, Clone, thiserror::Error)]
+enum ConnectError {
+    #[error("{address}: {cause}")]
+    Failed { address: String, cause: Arc<dyn std::error::Error + Send + Sync> },
+    #[error("{address} does not answer")]
+    TimedOut { address: String },
+}
 
 impl Transport for Network {
     fn send(
@@ -161,8 +172,9 @@ impl Transport for Network {
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let (shared, id, contact) = (Arc::clone(&self.0), to.id, to.contact.clone());
         Box::pin(async move {
+            let sender = shared.sender(id, contact).await;
             let mut sender =
-                shared.sender(id, contact).await.map_err(TransportError::Unreachable)?;
+                sender.map_err(|error| TransportError::Unreachable(error.to_string()))?;
             let mut request = Request::new(Full::new(request));
             (*request.method_mut(), *request.uri_mut()) =
                 (Method::POST, Uri::from_static("https://peer/"));
@@ -211,7 +223,7 @@ impl Transport for Network {
 }
 
 impl Shared {
-    async fn sender(&self, peer: Uuid, contact: Bytes) -> Result<Sender, String> {
+    async fn sender(&self, peer: Uuid, contact: Bytes) -> Result<Sender, ConnectError> {
         let asked = Instant::now();
         let connection = Arc::clone(lock(&self.connections).entry(peer).or_default());
         let mut connection = connection.lock().await;
@@ -224,9 +236,12 @@ impl Shared {
         let view = self.membership.views().borrow().clone();
         lock(&self.connections).retain(|id, _| view.member(*id).is_some());
         let Contact { address, key, .. } = Contact::decode(contact).unwrap_or_default();
-        let connected = match timeout(CONNECT_TIME, self.connect(&address, key)).await {
-            Ok(connected) => connected.map_err(|error| format!("{address}: {error}")),
-            Err(_) => Err(format!("{address} does not answer")),
+        let connected = timeout(CONNECT_TIME, self.connect(&address, key)).await;
+        let connected = match connected {
+            Ok(connected) => {
+                connected.map_err(|error| ConnectError::Failed { address, cause: error.into() })
+            }
+            Err(_) => Err(ConnectError::TimedOut { address }),
         };
         *connection = Some(connected.clone().map_err(|why| (Instant::now(), why)));
         connected
@@ -263,10 +278,10 @@ impl Shared {
         let (came, is_member) = (Instant::now(), || self.is_member(&key));
         // It may have just joined.
         if !is_member() {
-            let mut look_at = self.look_at.lock().await;
-            if *look_at < came + LOOK_FOR_STRANGERS_EVERY {
-                sleep_until(*look_at).await;
-                *look_at = Instant::now() + LOOK_FOR_STRANGERS_EVERY;
+            let mut refresh_at = self.refresh_at.lock().await;
+            if *refresh_at < came + REFRESH_FOR_STRANGERS_EVERY {
+                sleep_until(*refresh_at).await;
+                *refresh_at = Instant::now() + REFRESH_FOR_STRANGERS_EVERY;
                 self.membership.heartbeat().await.ok()?;
             }
         }

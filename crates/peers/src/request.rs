@@ -21,7 +21,7 @@ pub(crate) const KINDS_MAX: usize = 64;
 #[repr(i32)]
 pub enum Kind {
     Ping = 1,
-    Look = 2,
+    Refresh = 2,
     /// A call of the API that the sender cannot answer itself.
     ForwardedCall = 3,
     /// Messages between executions.
@@ -69,7 +69,7 @@ impl Kind {
     pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Ping => "ping",
-            Self::Look => "look",
+            Self::Refresh => "look",
             Self::ForwardedCall => "forwarded_call",
             Self::Messages => "messages",
             Self::Announcements => "announcements",
@@ -117,18 +117,18 @@ impl PeerRequest for Status {
 
 /// Asks a node to read the members, the owners and the changes of the registry now.
 #[derive(Clone, Copy, PartialEq, Message)]
-pub struct Look {}
+pub struct Refresh {}
 
 #[derive(Clone, Copy, PartialEq, Message)]
-pub struct Looked {
+pub struct Refreshed {
     /// The node could not read the database.
     #[prost(bool, tag = "1")]
     pub has_failed: bool,
 }
 
-impl PeerRequest for Look {
-    const KIND: Kind = Kind::Look;
-    type Response = Looked;
+impl PeerRequest for Refresh {
+    const KIND: Kind = Kind::Refresh;
+    type Response = Refreshed;
 }
 
 /// An id in a message. Nil if it has the wrong length.

@@ -26,6 +26,7 @@ pub enum Runbook {
     LostSite,
     ColdStore,
     ShorterRetention,
+    RecurringWork,
 }
 
 /// The name of a runbook, and its Markdown.
@@ -36,12 +37,13 @@ macro_rules! page {
 }
 
 impl Runbook {
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::StuckWorkflow,
         Self::FailingActivity,
         Self::GrowingBacklog,
         Self::StuckJobs,
         Self::StuckFunctions,
+        Self::RecurringWork,
         Self::NonDeterminism,
         Self::ReplayTests,
         Self::ScalingWorkers,
@@ -83,9 +85,8 @@ impl Runbook {
             | Reason::Failed
             | Reason::TimedOut
             | Reason::HistoryNearLimit
-            | Reason::EndlessContinueAsNew
-            | Reason::ScheduleMissedRuns
-            | Reason::ScheduleActionFails => Some(Self::StuckWorkflow),
+            | Reason::EndlessContinueAsNew => Some(Self::StuckWorkflow),
+            Reason::ScheduleMissedRuns | Reason::ScheduleActionFails => Some(Self::RecurringWork),
             Reason::Unspecified
             | Reason::Paused
             | Reason::NotStartedYet
@@ -120,6 +121,7 @@ impl Runbook {
     /// As [`Runbook::for_problem`]. Job queues and functions have their own runbooks, also for reasons that they share with workflows.
     pub fn for_listed(problem: &Problem) -> Self {
         match (problem.job_queue.as_str(), problem.function_id.as_str()) {
+            _ if problem.recurring.is_some() => Self::RecurringWork,
             ("", "") => Self::for_problem(problem.reason()),
             ("", _) => Self::StuckFunctions,
             _ => Self::StuckJobs,
@@ -159,7 +161,7 @@ impl Runbook {
     /// Like [`Runbook::for_explanation`], for the run of a function.
     pub fn for_function(why: &Explanation) -> Option<Self> {
         Self::for_explanation(why).map(|runbook| match runbook {
-            Self::FullDisk => Self::FullDisk,
+            Self::FullDisk | Self::RecurringWork => runbook,
             _ => Self::StuckFunctions,
         })
     }
@@ -198,6 +200,7 @@ impl Runbook {
             Self::ScalingWorkers => page!("scaling-workers"),
             Self::StuckJobs => page!("stuck-jobs"),
             Self::StuckFunctions => page!("stuck-functions"),
+            Self::RecurringWork => page!("recurring-work"),
             Self::FullDisk => page!("full-disk"),
             Self::Upgrade => page!("upgrade"),
             Self::SlowOrFailingServer => page!("slow-or-failing-server"),

@@ -65,7 +65,7 @@ async fn check(
     let pinned = visibility::count_pinned(&*node.store, namespace, version).await?;
     let now = node.clock.now();
     let change = |deployment: &mut engine::routing::deployment::Deployment,
-                  _: engine::routing::deployment::Surroundings<'_>| {
+                  _: engine::routing::deployment::DeploymentContext<'_>| {
         deployment.drainage_checked(&version.build_id, pinned, now);
         Ok(())
     };

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use engine::routing::deployment::DrainagePace;
 use engine::values::limits::Limits;
-use net::connections::KeepAlive;
 use node::POLL_HOLD_MAX;
 use node::outbound::functions::DRAIN_TIMEOUT;
 use proto::steadfast::api::v1::Quota;
+use rpc::connections::KeepAlive;
 use serde_json::Value;
 
 use self::keys::KEYS;
@@ -147,7 +147,7 @@ mod tests {
              The test environments of SDKs set these keys to `true`. Here they cannot be switched off.\n\n{always_on}\n\
              ## Accepted without effect\n\n{without_effect}"
         );
-        crate::manual::assert_generated("dynamic-settings.md", &text);
+        test_manual::assert_generated("dynamic-settings.md", &text);
     }
 
     #[test]

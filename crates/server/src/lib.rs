@@ -1,55 +1,25 @@
-//! The program, and a server for other programs to embed ([`server`]).
+//! Puts the other crates together into a [`Server`], and sends its [`alerts`]. The crate `steadfast` runs it, and lets other
+//! programs embed it.
 //!
-//! This crate puts the other ones together, and holds only wiring, loops and commands: the command line and its configuration, the loops
-//! of a cluster, and alerts. It may use all of them. `docs/internals/architecture.md` is the map.
+//! - `options`, [`dynamic_config`]: how to run it. `start`: its parts, in the order in which it needs them. `server`: start and stop.
+//! - `peer_requests`: passes the requests of other nodes on. [`cold_store`]: connects the buckets with the node.
+//! - `drainage`: watches the versions that drain. `hand_over`: drains a whole site.
+//!
+//! May use `http-port`, `transfer` and all below them. It knows no rule of an execution, and no command.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used))]
 
-mod alerts;
-pub mod cli;
-mod cluster;
-mod cold_store;
-mod config;
+pub mod alerts;
+pub mod cold_store;
 mod drainage;
 pub mod dynamic_config;
-#[cfg(test)]
-mod manual;
-mod notice;
-mod output;
-mod run;
-pub mod server;
-mod stop;
-mod storage;
-pub mod store;
+mod hand_over;
+mod options;
+mod peer_requests;
+mod server;
+mod start;
 
-/// Where a server gets its time from.
-pub mod clock {
-    pub use base::clock::{Clock, SystemClock, Waits};
-}
-
-/// The buckets and the settings of a cold store, for [`server::ColdOptions`].
-pub mod cold {
-    pub use ::cold::{BucketUrl, Buckets, Credentials, Settings, object_store};
-}
-
-/// A namespace, as the registry stores it.
-pub mod namespaces {
-    pub use node::registry::namespaces::{Entry, Record};
-}
-
-/// The settings that all nodes share.
-pub mod registry {
-    pub use node::registry::Entry;
-}
-
-/// Which shard has an execution.
-pub mod shard {
-    pub use node::shard::{slot_of, slot_of_kind};
-}
-
-/// A clock for tests of workflows.
-pub mod time_skipping {
-    pub use node::time_skipping::TimeSkipping;
-}
+pub use self::options::{ClusterOptions, CodecOptions, Extras, Options, Ports, StartError};
+pub use self::server::{Api, Server, program};

@@ -1,173 +1,31 @@
-//! A whole server over a store. It runs in a process of its own, or inside another program, which then needs no open
-//! port. Several servers may run in one process.
+//! The start and the stop of a server.
 
-mod hand_over;
-mod start;
+pub mod program;
 
-use std::collections::BTreeMap;
+use std::mem;
 use std::sync::Arc;
-use std::time::Duration;
-use std::{io, mem};
 
-use access::OpenError;
-pub use access::{
-    AccessOptions, ClaimNames, FirstAdmin, JwtOptions, NewAdmin, OidcOptions, SessionOptions,
-    SignInOptions,
-};
+use access::NewAdmin;
 use api::{Caller, Frontend, FrontendParts, Metadata, batch_driver};
-use base::clock::SystemClock;
-pub use base::secret::Secret;
 use bytes::Bytes;
+use clock::SystemClock;
 use http::HeaderMap;
 use net::tls::{self, Tls};
-pub use net::tls::{TlsError, TlsOptions, TlsPort};
-pub use net::web_client::AppTransport;
-use node::CACHE_BYTES_MAX;
-pub use node::peers::{PeerHandler, Transport, TransportError};
-use node::time_skipping::TimeSkipping;
-use store::{Store, StoreError};
-pub use telemetry::traces::TraceOptions;
+use net::web_client::AppTransport;
+use node::cluster::{Cluster, Sightings};
+use store::Store;
 use telemetry::traces::{Exporter, Tracer};
-use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
+use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::Instant;
 use tonic::Status;
 
-use self::start::{Background, Stored};
-pub use crate::alerts::AlertOptions;
-use crate::cluster::Cluster;
-pub use crate::cluster::ClusterOptions;
-pub use crate::cold_store::ColdOptions;
-use crate::cold_store::NotAdmitted;
-use crate::dynamic_config::Settings;
-
-/// How to run a server.
-pub struct Options {
-    /// What `--dynamic-config-value` sets.
-    pub settings: Settings,
-    /// Namespaces that are created if they are missing. There is always one called `default`.
-    pub namespaces: Vec<String>,
-    /// The search attributes of these namespaces: names, and the numbers of their types in the API.
-    pub search_attributes: BTreeMap<String, i32>,
-    /// The server asks the apps at these URLs to register in the namespace `default`, again and again.
-    pub app_urls: Vec<String>,
-    /// How long the audit log keeps its entries. `None` switches it off.
-    pub audit_retention: Option<Duration>,
-    /// Bytes of executions kept in memory.
-    pub cache_bytes_max: usize,
-    /// A clock that skips time, for tests of workflows.
-    pub time_skipping: Option<Arc<TimeSkipping>>,
-    /// Makes payloads readable in the web UI.
-    pub codec: Option<CodecOptions>,
-    /// The scheme and the host under which people reach the web UI, such as `https://steadfast.example.com`.
-    pub ui_url: Option<String>,
-    /// Only applies with `access`.
-    pub sign_in: SignInOptions,
-    /// Without access control, everybody who reaches a port may do everything. Calls of [`Server::api`] always may.
-    pub access: Option<AccessOptions>,
-    /// Sends alerts by webhook or e-mail.
-    pub alerts: Option<AlertOptions>,
-    /// Sends OpenTelemetry traces.
-    pub traces: Option<TraceOptions>,
-    /// For clients in other processes. Without ports, only [`Server::api`] reaches the server.
-    pub ports: Option<Ports>,
-    /// Makes all ports use TLS.
-    pub tls: Option<TlsOptions>,
-    /// Makes the server one of several over its store.
-    pub cluster: Option<ClusterOptions>,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            settings: Settings::default(),
-            namespaces: Vec::new(),
-            search_attributes: BTreeMap::new(),
-            app_urls: Vec::new(),
-            audit_retention: None,
-            cache_bytes_max: CACHE_BYTES_MAX,
-            time_skipping: None,
-            codec: None,
-            ui_url: None,
-            sign_in: SignInOptions::default(),
-            alerts: None,
-            traces: None,
-            access: None,
-            ports: None,
-            tls: None,
-            cluster: None,
-        }
-    }
-}
-
-/// What [`Options`] does not have, because a new field would break the programs that name all of them.
-#[derive(Default)]
-pub(crate) struct Extras {
-    pub app_transport: Option<Arc<dyn AppTransport>>,
-    pub cold: Option<ColdOptions>,
-    pub growth: api::storage::Settings,
-    pub mcp_allows_writes: bool,
-    pub is_trial: bool,
-}
-
-/// A server that decodes and encodes payloads as workers do.
-pub struct CodecOptions {
-    /// Its address. `{namespace}` stands for the name of the namespace.
-    pub endpoint: String,
-    /// Whether it gets the access token with which a visitor opens a page.
-    pub pass_access_token: bool,
-}
-
-/// The ports that the server listens on.
-pub struct Ports {
-    pub grpc: TcpListener,
-    pub http: TcpListener,
-    /// Serves the web UI, and also what `http` serves.
-    pub ui: Option<TcpListener>,
-    /// Serves metrics and health checks, and nothing else. `http` serves them, too.
-    pub metrics: Option<TcpListener>,
-}
-
-/// Why a server did not start.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// The store cannot be read or written.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error("a port has no address: {0}")]
-    Port(#[from] io::Error),
-    /// What the store holds cannot be used.
-    #[error("{0}")]
-    Content(String),
-    /// The codec server cannot be used.
-    #[error("{0}")]
-    Codec(String),
-    #[error(transparent)]
-    Tls(#[from] TlsError),
-    /// Access control cannot be set up.
-    #[error("{0}")]
-    Access(String),
-}
-
-impl From<NotAdmitted> for StartError {
-    fn from(error: NotAdmitted) -> Self {
-        match error {
-            NotAdmitted::Store(error) => Self::Store(error),
-            NotAdmitted::Refused(text) => Self::Content(text),
-        }
-    }
-}
-
-impl From<OpenError> for StartError {
-    fn from(error: OpenError) -> Self {
-        match error {
-            OpenError::Store(error) => Self::Store(error),
-            OpenError::Setting(text) => Self::Access(text),
-        }
-    }
-}
+use crate::alerts::AlertLeader;
+use crate::cold_store::ColdOptions;
+use crate::options::{Extras, Options, StartError};
+use crate::peer_requests;
+use crate::start::{self, Background, Stored};
 
 /// A server that takes requests until it is stopped or dropped.
 ///
@@ -184,8 +42,11 @@ pub struct Server {
     ports: Vec<JoinHandle<()>>,
     /// Background tasks, which run as long as the server.
     background: Vec<JoinHandle<()>>,
+    /// It ends before the node writes the last statistics.
+    statistics_writer: AbortHandle,
     exporter: Option<Exporter>,
     cluster: Option<Cluster>,
+    alert_leader: AlertLeader,
     is_stopping: bool,
 }
 
@@ -217,7 +78,7 @@ impl Server {
         Self::start_with_extras(options, store, extras).await
     }
 
-    pub(crate) async fn start_with_extras(
+    async fn start_with_extras(
         mut options: Options,
         store: Arc<dyn Store>,
         Extras { app_transport, cold, growth, mcp_allows_writes, is_trial }: Extras,
@@ -253,14 +114,20 @@ impl Server {
         }));
         frontend.storage.configure(growth);
         api::warn_of_lost_archives(&frontend);
-        frontend.diagnose_for_node();
+        let statistics_writer = frontend.keep_statistics().abort_handle();
         frontend.serve_stream_service();
         background.keep_fresh(&frontend, options.settings.drainage);
         background.call_apps(&frontend, handed.function_offers, mem::take(&mut options.app_urls));
         let alert_leader = background.send_alerts(&frontend, options.alerts.take());
         batch_driver::serve(&frontend, handed.batch_operations);
         let cluster = match frontend.node.peers.clone() {
-            Some(peers) => Some(Cluster::join(&frontend, peers, alert_leader).await),
+            Some(peers) => {
+                let handler = |sightings: &Arc<Sightings>| {
+                    peer_requests::handler(&frontend, &peers, sightings, &alert_leader)
+                };
+                let node = &frontend.node;
+                Some(Cluster::join(node, &frontend.namespaces, peers.clone(), handler).await)
+            }
             None => None,
         };
         background.keep_storage(&frontend);
@@ -273,8 +140,10 @@ impl Server {
             stopping,
             ports: Vec::new(),
             background: background.0,
+            statistics_writer,
             exporter,
             cluster,
+            alert_leader,
             is_stopping: false,
         };
         match start::finish(&server.frontend, options.access.as_ref()).await {
@@ -314,22 +183,6 @@ impl Server {
         self.frontend.node.vital.wait().await
     }
 
-    /// Begins no more calls to apps. Returns how long a stop may wait for those that are under way.
-    pub(crate) fn begin_to_drain(&self) -> Duration {
-        self.frontend.node.functions.drain.stop()
-    }
-
-    /// Before the stop of a whole site: waits until the calls to apps have ended on all of its nodes.
-    pub(crate) async fn drain_with_peers(&self) {
-        hand_over::drain_with_peers(&self.frontend.node).await;
-    }
-
-    /// Ready when a server that stops accepts no more connections.
-    pub(crate) fn accepts_no_more(&self) -> impl Future<Output = ()> + use<> {
-        let mut stopping = self.stopping.subscribe();
-        async move { drop(stopping.wait_for(|stopping| *stopping).await) }
-    }
-
     /// Lets its calls to apps end, hands its shards over if it has peers, refuses new requests, finishes what is being committed, and
     /// closes the store.
     pub async fn stop(mut self) {
@@ -340,15 +193,17 @@ impl Server {
     /// Stops the server in a task, which goes on even if the caller does not wait for it.
     fn begin_to_stop(&mut self) -> JoinHandle<()> {
         self.is_stopping = true;
-        self.begin_to_drain();
+        program::begin_to_drain(self);
         let (stopping, cluster) = (self.stopping.clone(), self.cluster.take());
         let (frontend, clock) = (self.frontend.clone(), self.clock.clone());
         let (ports, background) = (mem::take(&mut self.ports), mem::take(&mut self.background));
+        let statistics_writer = self.statistics_writer.clone();
         let exporter = self.exporter.take();
+        let alert_leader = self.alert_leader.clone();
         self.runtime.spawn(async move {
             let node = &frontend.node;
             if let Some(cluster) = &cluster {
-                cluster.hand_over().await;
+                cluster.hand_over(alert_leader.ended()).await;
             }
             // The server still serves meanwhile: a step may send events and checkpoints.
             if let calls @ 1.. = node.functions.drain.all_drained().await {
@@ -364,7 +219,9 @@ impl Server {
             if let Some(log) = &frontend.audit {
                 log.flush();
             }
-            node.stop().await;
+            node.drain().await;
+            statistics_writer.abort();
+            node.close().await;
             if let Some(cluster) = cluster {
                 cluster.say_farewell().await;
             }
@@ -417,9 +274,10 @@ impl Api {
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::Ordering;
+    use std::time::Duration;
 
     use node::registry::namespaces::SYSTEM_ID;
-    use node::time_skipping::RETENTION_S;
+    use node::time_skipping::{RETENTION_S, TimeSkipping};
     use proto::Request;
     use proto::temporal::api::common::v1::WorkflowType;
     use proto::temporal::api::namespace::v1::NamespaceConfig;
@@ -482,9 +340,9 @@ mod tests {
         store.full.store(true, Ordering::SeqCst);
         let started = Server::start(Options::default(), store.clone()).await;
         assert!(matches!(started, Err(StartError::Store(_))));
-        let patience = Instant::now() + Duration::from_secs(20);
+        let deadline = Instant::now() + Duration::from_secs(20);
         while Arc::strong_count(&store) > 1 {
-            assert!(Instant::now() < patience, "a task still runs");
+            assert!(Instant::now() < deadline, "a task still runs");
             tokio::task::yield_now().await;
         }
     }
@@ -526,9 +384,9 @@ mod tests {
                 true => drop(server),
                 false => server.stop().await,
             }
-            let patience = Instant::now() + Duration::from_secs(20);
+            let deadline = Instant::now() + Duration::from_secs(20);
             while frontend.strong_count() > 0 {
-                assert!(Instant::now() < patience, "a task still runs");
+                assert!(Instant::now() < deadline, "a task still runs");
                 tokio::task::yield_now().await;
             }
             let server = Server::start(Options::default(), folder.store()).await.unwrap();

@@ -1,7 +1,7 @@
 //! All that a store has at one moment, as a stream of parts (docs/migrate/between-stores.md).
 //!
 //! A dump does not open the store: it writes nothing, takes no shard, and joins no cluster. It leaves out what a store derives
-//! from its rows, the catalogue of packs, and the search attributes for filters, which the server derives from a journal.
+//! from its rows, the pack index, and the search attributes for filters, which the server derives from a journal.
 
 use std::ops::ControlFlow;
 

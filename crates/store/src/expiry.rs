@@ -143,7 +143,7 @@ pub struct DeadlineQuery {
     pub after: Option<WakeCursor>,
     /// At least 1.
     pub limit: usize,
-    /// The page also ends after so many entries of the index, expiries included. At least 1.
+    /// The page also ends after this many entries of the index, expiries included. At least 1.
     pub examined_max: usize,
 }
 

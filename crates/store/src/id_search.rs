@@ -22,7 +22,7 @@ pub struct IdSearch {
     pub in_run_ids: bool,
     /// The [`Searched::next`] of the step before.
     pub after: Option<Vec<u8>>,
-    /// The step ends when it has looked at so many rows, or has found so many. Each is at least 1.
+    /// The step ends when it has looked at this many rows, or has found this many. Each is at least 1.
     pub examined_max: usize,
     pub found_max: usize,
 }
@@ -97,7 +97,7 @@ impl IdSearch {
         self.result(examined.len(), examined)
     }
 
-    /// The result of a step that has looked at so many rows.
+    /// The result of a step that has looked at this many rows.
     pub(crate) fn result(
         &self,
         examined: usize,

@@ -144,7 +144,7 @@ impl Item {
     }
 }
 
-/// Whether a transaction with so many items and [bytes](Item::bytes) can take another item.
+/// Whether a transaction with this many items and [bytes](Item::bytes) can take another item.
 pub(crate) fn has_room(count: usize, bytes: usize) -> bool {
     count < GROUP_COUNT_MAX && bytes < GROUP_BYTES_MAX
 }

@@ -132,7 +132,7 @@ impl Lease {
         lasts
     }
 
-    /// Called when the commit that was `sent` with a lease that `lasts` so long is acknowledged.
+    /// Called when the commit that was `sent` with a lease that `lasts` this long is acknowledged.
     pub fn acknowledge(&mut self, sent: Instant, lasts: Duration, now: Instant) {
         (self.holds_until, self.took) = (sent + counted(lasts), now - sent);
     }

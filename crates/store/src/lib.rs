@@ -298,7 +298,7 @@ pub trait Store: Send + Sync {
         ready(Ok(None))
     }
 
-    /// The catalogue of packs. `None` if the store is of a kind whose runs cannot become cold.
+    /// The pack index. `None` if the store is of a kind whose runs cannot become cold.
     fn packs(&self) -> Option<Arc<dyn packs::Packs>> {
         None
     }

@@ -1,4 +1,4 @@
-//! The store's side of cold histories (docs/internals/cold-store.md): the catalogue of packs, and the cut.
+//! The store's side of cold histories (docs/internals/cold-store.md): the pack index, and the cut.
 //!
 //! A cut replaces the records of a closed run by one *pointer*, which takes the place of the last of them. So the journal still has
 //! its last sequence number, one read finds the pointer and all later records, and a deletion needs to know nothing of packs.
@@ -17,7 +17,7 @@ use crate::model::{ExecutionKey, Row};
 /// How a pointer begins. No message of protobuf begins with 0.
 pub(crate) const POINTER_MARK: &[u8] = b"\0cold";
 
-/// Up to so many pointers are read as quickly as a single run.
+/// Up to this many pointers are read as quickly as a single run.
 pub(crate) const FEW_POINTERS: usize = 16;
 
 /// Long reads take turns with the lists of namespaces, as if they were those of this one.
@@ -67,10 +67,10 @@ impl Pointer {
     }
 }
 
-/// The row of a pack in the catalogue.
+/// The row of a pack in the pack index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pack {
-    /// Of version 7, so the catalogue is in the order of the uploads.
+    /// Of version 7, so the pack index is in the order of the uploads.
     pub id: Uuid,
     pub namespace: Uuid,
     /// 1 for a new row. Each change adds 1, and is refused if somebody else has changed the row since it was read.
@@ -199,15 +199,15 @@ pub struct Recall {
     pub records: Vec<Bytes>,
 }
 
-/// The catalogue of packs, and the changes of journals that refer to it.
+/// The pack index, and the changes of journals that refer to it.
 ///
 /// Writes are queued, durable and fenced as those of [`Store`](crate::Store). A refused or failed one stops no shard. Before
-/// [`prepare`](Packs::prepare), the catalogue is empty, and its writes fail.
+/// [`prepare`](Packs::prepare), the pack index is empty, and its writes fail.
 pub trait Packs: Send + Sync {
-    /// Creates the catalogue if it is missing. That raises the format, so programs that know no pointers refuse the store.
+    /// Creates the pack index if it is missing. That raises the format, so programs that know no pointers refuse the store.
     fn prepare(&self) -> StoreFuture<()>;
 
-    /// It needs no catalogue.
+    /// It needs no pack index.
     fn identity(&self) -> StoreFuture<Identity> {
         crate::ready(Ok(Identity::default()))
     }

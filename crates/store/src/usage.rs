@@ -13,8 +13,8 @@ use crate::StoreFuture;
 use crate::error::StoreError;
 use crate::sql::OPEN;
 
-/// How many rows a look at a stratum counts.
-pub(crate) const LOOK: u64 = 128;
+/// How many rows a probe of a stratum counts.
+pub(crate) const PROBE_ROWS: u64 = 128;
 /// How many records of one journal are measured. The others count as their mean.
 pub(crate) const RECORDS_MAX: u64 = 1000;
 /// How many runs are measured in all, and the limits for one group.
@@ -119,7 +119,7 @@ pub(crate) struct Stratum {
 
 impl Stratum {
     fn is_counted(self) -> bool {
-        self.seen < LOOK
+        self.seen < PROBE_ROWS
     }
 
     /// The rest is taken to be as dense as the beginning.
@@ -140,8 +140,8 @@ pub(crate) trait Source: Send + Sync {
     /// How many rows of [`Table::OwnedRows`] are measured.
     const OWNED_ROWS: u64;
 
-    /// Counts at most [`LOOK`] rows. `None` if the range has none.
-    fn look(&self, table: &Table, range: RangeInclusive<i64>) -> StoreFuture<Option<Stratum>>;
+    /// Counts at most [`PROBE_ROWS`] rows. `None` if the range has none.
+    fn probe(&self, table: &Table, range: RangeInclusive<i64>) -> StoreFuture<Option<Stratum>>;
 
     fn sample(&self, table: &Table, stratum: Stratum, limit: u64) -> StoreFuture<Sample>;
 }
@@ -171,7 +171,7 @@ async fn measure_table(
     let strata = split(source, table, (budget / ROWS_OF_STRATUM).max(4) as usize).await?;
     let is_exact = strata.iter().all(|stratum| stratum.is_counted())
         && strata.iter().map(|stratum| stratum.seen).sum::<u64>() <= budget;
-    let limit = if is_exact { LOOK } else { (budget / strata.len() as u64).min(LOOK) };
+    let limit = if is_exact { PROBE_ROWS } else { (budget / strata.len() as u64).min(PROBE_ROWS) };
     // Rows with the same position look denser than any table can be.
     let most = if let Table::Runs(group) = table { group.runs as f64 } else { f64::from(u32::MAX) };
     let mut sums = BTreeMap::<_, [f64; 2]>::new();
@@ -201,7 +201,7 @@ async fn split(
     strata_max: usize,
 ) -> Result<Vec<Stratum>, StoreError> {
     // The close time of open runs is no position.
-    let mut waiting = VecDeque::from_iter(source.look(table, i64::MIN..=OPEN - 1).await?);
+    let mut waiting = VecDeque::from_iter(source.probe(table, i64::MIN..=OPEN - 1).await?);
     let mut strata = Vec::new();
     while let Some(stratum) = waiting.pop_front() {
         let Stratum { first, last, .. } = stratum;
@@ -211,7 +211,7 @@ async fn split(
         }
         let middle = first.saturating_add_unsigned(last.abs_diff(first) / 2);
         for half in [first..=middle, middle + 1..=last] {
-            waiting.extend(source.look(table, half).await?);
+            waiting.extend(source.probe(table, half).await?);
         }
     }
     Ok(strata)
@@ -237,9 +237,9 @@ mod tests {
     impl Source for Rows {
         const OWNED_ROWS: u64 = 0;
 
-        fn look(&self, _: &Table, range: RangeInclusive<i64>) -> StoreFuture<Option<Stratum>> {
+        fn probe(&self, _: &Table, range: RangeInclusive<i64>) -> StoreFuture<Option<Stratum>> {
             let rows = self.between(*range.start(), *range.end());
-            let seen = rows.len().min(LOOK as usize);
+            let seen = rows.len().min(PROBE_ROWS as usize);
             self.1.fetch_add(seen as u64, Relaxed);
             ready(Ok(rows.last().map(|last| Stratum {
                 first: rows[0].0,

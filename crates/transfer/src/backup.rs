@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
-use base::clock::wall_time;
+use clock::wall_time;
 use ring::digest::{Context, Digest, SHA256};
 use store::{Check, SqliteStore, StoreError};
 
@@ -25,8 +25,8 @@ use super::progress::{Progress, Total, Watched};
 const TRAILER_START: &[u8] = b"steadfast backup 1\n";
 /// One page.
 const TRAILER_BYTES: usize = 1024;
-/// Between two looks at the size of a copy.
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// Between two checks of the size of a copy.
+const POLL_EVERY: Duration = Duration::from_millis(100);
 
 /// What the copy of a database has.
 #[derive(Debug)]
@@ -69,7 +69,7 @@ fn copy(from: &Path, to: &Path, progress: &dyn Progress) -> Result<Option<Copied
     let copied = std::thread::scope(|scope| {
         let (_copying, ended) = channel::<()>();
         scope.spawn(move || {
-            while ended.recv_timeout(LOOK_AGAIN_AFTER) == Err(RecvTimeoutError::Timeout) {
+            while ended.recv_timeout(POLL_EVERY) == Err(RecvTimeoutError::Timeout) {
                 progress.reach(size_of_database(to));
             }
         });

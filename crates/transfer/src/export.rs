@@ -6,6 +6,7 @@ use std::path::Path;
 
 use cold::Buckets;
 use engine::execution::is_stub;
+use futures_util::future::LocalBoxFuture;
 use node::formats::RAISED;
 use store::packs::Pointer;
 use store::{ExecutionKey, NewRecord, Part, Sink};
@@ -39,44 +40,51 @@ pub struct Source<'a> {
 ///
 /// # Errors
 /// Then there is no file, and readers refuse what the standard output has got.
-pub async fn export(
-    source: Source<'_>,
-    file: Option<&Path>,
+pub fn export<'a>(
+    source: Source<'a>,
+    file: Option<&'a Path>,
     may_overwrite: bool,
-    progress: &dyn Progress,
-) -> Result<Counts, MoveError> {
-    let (place, moves) = (source.place, source.moves);
-    let new = file.map(|file| NewFile::create(file, may_overwrite)).transpose()?;
-    // The import at the other end of a pipe should not begin in vain.
-    if source.buckets.is_none() && place.in_buckets().await.is_ok_and(|found| found.used_packs > 0)
-    {
-        return Err(MoveError::NoColdStore(place.to_string()));
-    }
-    if !moves {
-        return write_to(source, new, progress).await;
-    }
-    // Before the first byte, so that there is no moment at which servers could start on both stores.
-    set_moved(place, true).await?;
-    let written = write_to(source, new, progress).await;
-    written
-        .map_err(|cause| MoveError::AfterMark { place: place.to_string(), cause: Box::new(cause) })
+    progress: &'a dyn Progress,
+) -> LocalBoxFuture<'a, Result<Counts, MoveError>> {
+    Box::pin(async move {
+        let (place, moves) = (source.place, source.moves);
+        let new = file.map(|file| NewFile::create(file, may_overwrite)).transpose()?;
+        // The import at the other end of a pipe should not begin in vain.
+        if source.buckets.is_none()
+            && place.in_buckets().await.is_ok_and(|found| found.used_packs > 0)
+        {
+            return Err(MoveError::NoColdStore(place.to_string()));
+        }
+        if !moves {
+            return write_to(source, new, progress).await;
+        }
+        // Before the first byte, so that there is no moment at which servers could start on both stores.
+        set_moved(place, true).await?;
+        let written = write_to(source, new, progress).await;
+        written.map_err(|cause| MoveError::AfterMark {
+            place: place.to_string(),
+            cause: Box::new(cause),
+        })
+    })
 }
 
 /// Keeps servers off a store because its work moves to another one, or admits them again.
 ///
 /// # Errors
 /// There is no store, a server uses it, or its import has not finished.
-pub async fn set_moved(place: &Place, is_moved: bool) -> Result<(), MoveError> {
-    if !place.check_unused().await? {
-        return Err(MoveError::NoStore(place.to_string()));
-    }
-    Target::with(place, async |target| {
-        if target.store.meta_get(UNFINISHED).await?.is_some_and(|cause| cause != MOVED) {
-            return Err(MoveError::Unfinished(place.to_string()));
+pub fn set_moved(place: &Place, is_moved: bool) -> LocalBoxFuture<'_, Result<(), MoveError>> {
+    Box::pin(async move {
+        if !place.check_unused().await? {
+            return Err(MoveError::NoStore(place.to_string()));
         }
-        Ok(target.note(UNFINISHED, is_moved.then(|| MOVED.into())).await?)
+        Target::with(place, async |target| {
+            if target.store.meta_get(UNFINISHED).await?.is_some_and(|cause| cause != MOVED) {
+                return Err(MoveError::Unfinished(place.to_string()));
+            }
+            Ok(target.note(UNFINISHED, is_moved.then(|| MOVED.into())).await?)
+        })
+        .await
     })
-    .await
 }
 
 async fn write_to(
@@ -129,7 +137,7 @@ async fn dump(place: &Place, is_live: bool, sink: Sink<'_>) -> Result<(), MoveEr
 /// Whether the export needs the format for streams and chunks. Its first line must say so, so this reads ahead until it knows.
 async fn is_raised(place: &Place, is_live: bool) -> Result<bool, MoveError> {
     let (mut may_have_any, mut is_needed) = (false, false);
-    let mut look = |part: Part| {
+    let mut inspect = |part: Part| {
         match &part {
             Part::Entry(key, _) => may_have_any |= key == RAISED,
             Part::Note(..) | Part::Epoch(..) => {}
@@ -142,7 +150,7 @@ async fn is_raised(place: &Place, is_live: bool) -> Result<bool, MoveError> {
         is_needed |= may_have_any && is_live;
         if is_needed { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
-    dump(place, is_live, &mut look).await?;
+    dump(place, is_live, &mut inspect).await?;
     Ok(is_needed)
 }
 

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use engine::Namespace;
 use engine::execution::Kind;
+use futures_util::future::LocalBoxFuture;
 use node::registry::namespaces::CLUSTER_ID;
 use node::registry::{Entry as _, namespaces};
 use node::shard;
@@ -34,33 +35,35 @@ type Blocks = Receiver<Result<Option<Vec<Part>>, FormatError>>;
 ///
 /// # Errors
 /// If the store has been written by then, no server starts on it, and the next import empties it.
-pub async fn import(
-    place: &Place,
-    file: Option<&Path>,
+pub fn import<'a>(
+    place: &'a Place,
+    file: Option<&'a Path>,
     progress: Arc<dyn Progress>,
-) -> Result<Counts, MoveError> {
-    let (input, total): (Box<dyn Read + Send>, _) = match file {
-        Some(path) => {
-            let file = File::open(path).map_err(MoveError::of_file(path))?;
-            let total = check(&file, &*progress)?;
-            (Box::new(file), total)
+) -> LocalBoxFuture<'a, Result<Counts, MoveError>> {
+    Box::pin(async move {
+        let (input, total): (Box<dyn Read + Send>, _) = match file {
+            Some(path) => {
+                let file = File::open(path).map_err(MoveError::of_file(path))?;
+                let total = check(&file, &*progress)?;
+                (Box::new(file), total)
+            }
+            None => (Box::new(stdin()), Total::Unknown),
+        };
+        progress.begin("Importing", total);
+        let input = BufReader::new(Watched::new(input, move |bytes| progress.reach(bytes)));
+        let blocks = read(Reader::new(Box::new(input) as Box<dyn BufRead + Send>)?);
+        if has_leftovers(place).await? {
+            place.clear(UNFINISHED).await?;
         }
-        None => (Box::new(stdin()), Total::Unknown),
-    };
-    progress.begin("Importing", total);
-    let input = BufReader::new(Watched::new(input, move |bytes| progress.reach(bytes)));
-    let blocks = read(Reader::new(Box::new(input) as Box<dyn BufRead + Send>)?);
-    if has_leftovers(place).await? {
-        place.clear(UNFINISHED).await?;
-    }
-    Target::with(place, async |target| {
-        target.begin(OF_EXPORT).await?;
-        let counts = Import::new(target).run(blocks).await?;
-        target.note(store::continuity::RESTORED, Some(Bytes::new())).await?;
-        target.finish().await?;
-        Ok(counts)
+        Target::with(place, async |target| {
+            target.begin(OF_EXPORT).await?;
+            let counts = Import::new(target).run(blocks).await?;
+            target.note(store::continuity::RESTORED, Some(Bytes::new())).await?;
+            target.finish().await?;
+            Ok(counts)
+        })
+        .await
     })
-    .await
 }
 
 /// Reads all of a file first, so that a damaged one changes nothing. A pipe can be read only once.

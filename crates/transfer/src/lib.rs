@@ -6,6 +6,8 @@
 //! - [`lost`] compares the databases of two sites.
 //! - [`place`]: where a store is. [`target`]: a store that an import writes. [`notes`]: keep servers off an unfinished import.
 //!
+//! The large public functions return boxed futures, because an `async fn` is compiled again in each crate that awaits it.
+//!
 //! May use `client`, `cold`, `node` and all below it. It needs no running server.
 
 // Deprecated fields of the API are still part of it.

@@ -9,6 +9,7 @@ use engine::execution::lost::{LossReader, LostRows, of_bus_row, of_set};
 use engine::execution::{Kind, Loss};
 use engine::values::time::Timestamp;
 use engine::workflows::schedule::WORKFLOW_ID_PREFIX;
+use futures_util::future::LocalBoxFuture;
 use node::registry::{Entry as _, namespaces};
 use prost::Message as _;
 use proto::temporal::api::enums::v1::NamespaceState;
@@ -56,10 +57,15 @@ pub struct Lost {
 
 /// # Errors
 /// Why the databases cannot be compared.
-pub async fn lost(new: &PostgresAddress, old: &PostgresAddress) -> Result<Report, CompareError> {
-    let mut reader = Reader::default();
-    let is_exact = compare(new, old, &mut |found| reader.add(found)).await?;
-    Ok(Report { is_exact, ..reader.finish() })
+pub fn lost<'a>(
+    new: &'a PostgresAddress,
+    old: &'a PostgresAddress,
+) -> LocalBoxFuture<'a, Result<Report, CompareError>> {
+    Box::pin(async move {
+        let mut reader = Reader::default();
+        let is_exact = compare(new, old, &mut |found| reader.add(found)).await?;
+        Ok(Report { is_exact, ..reader.finish() })
+    })
 }
 
 #[derive(Default)]

@@ -13,8 +13,8 @@ use super::cold_runs::InBuckets;
 use super::error::MoveError;
 use super::progress::Total;
 
-/// Between two looks at the members of a cluster.
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(200);
+/// Between two checks of the members of a cluster.
+const POLL_EVERY: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
 pub enum Place {
@@ -79,7 +79,7 @@ impl Place {
         self.dump(&mut |_| ControlFlow::Break(())).await
     }
 
-    /// What its catalogue says. Servers may use the store.
+    /// What its pack index says. Servers may use the store.
     ///
     /// # Errors
     /// The store cannot be read.
@@ -117,7 +117,7 @@ impl Place {
     async fn wait_until_unused(&self, address: &PostgresAddress) -> Result<View, MoveError> {
         let view = PostgresStore::view(address).await.map_err(self.failed())?;
         while view.members.iter().any(store::Member::holds_lease) {
-            sleep(LOOK_AGAIN_AFTER).await;
+            sleep(POLL_EVERY).await;
             self.check_unused_since(address, &view).await?;
         }
         Ok(view)

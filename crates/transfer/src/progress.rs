@@ -18,7 +18,7 @@ pub trait Progress: Send + Sync {
     /// `stage` is a word for people, such as "Copying".
     fn begin(&self, stage: &'static str, total: Total);
 
-    /// The stage has done so many bytes in all.
+    /// The stage has done this many bytes in all.
     fn reach(&self, bytes: u64);
 }
 

@@ -33,7 +33,11 @@ pub(crate) static STYLE: Asset = Asset {
 pub(crate) static SCRIPT: Asset = Asset {
     path: "/script.js",
     content_type: "text/javascript",
-    text: concat!(include_str!("assets/script.js"), include_str!("assets/streams.js")),
+    text: concat!(
+        include_str!("assets/script.js"),
+        include_str!("assets/streams.js"),
+        include_str!("assets/log.js")
+    ),
 };
 pub(crate) static ALL: [&Asset; 3] = [&ICON, &STYLE, &SCRIPT];
 

@@ -1,9 +1,9 @@
 //! The audit log as a file. The page and the command line write the same bytes (docs/operate/audit-log.md#export).
 
-use prose::csv;
+use crate::kit::words::time;
 use proto::steadfast::api::v1::{AuditEntry, AuditOutcome};
 use serde_json::json;
-use ui_kit::words::time;
+use text::csv;
 
 /// How an export of the audit log is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use crate::kit::account::{READ, WRITE};
+use crate::kit::component::failed_call::full_stop;
+use crate::kit::component::icon;
+use crate::kit::component::problem::needs_attention;
+use crate::kit::forgery;
+use crate::kit::view::{Decoding, View};
+use crate::kit::words::{counted, number};
 use axum::response::{Html, IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
 use proto::steadfast::api::v1::{ListProblemsResponse, Problem, Reason};
-use ui_kit::account::{READ, WRITE};
-use ui_kit::component::failed_call::full_stop;
-use ui_kit::component::icon;
-use ui_kit::component::problem::needs_attention;
-use ui_kit::forgery;
-use ui_kit::view::{Decoding, View};
-use ui_kit::words::{counted, number};
 
 use crate::assets::{ICON, SCRIPT, STYLE, icons};
 use crate::offers;
@@ -230,6 +230,15 @@ pub(crate) fn lacks_worker(problem: &Problem) -> bool {
     matches!(reason, Reason::NoWorker | Reason::NeverAWorker | Reason::NoWorkerOfBuild)
 }
 
+/// How many pieces of recurring work are failing or overdue. A problem whose key has no id stands for many.
+pub(crate) fn recurring_problems(found: &ListProblemsResponse) -> i64 {
+    let count = |problem: &Problem| match &problem.recurring {
+        Some(key) if key.id.is_empty() => problem.count,
+        key => i64::from(key.is_some()),
+    };
+    found.problems.iter().filter(|problem| needs_attention(problem)).map(count).sum()
+}
+
 /// How many things of a page need attention, and what they are.
 fn attention(found: &ListProblemsResponse, place: Place) -> (i64, &'static str) {
     let count = |is_there: fn(&&Problem) -> bool| {
@@ -238,9 +247,7 @@ fn attention(found: &ListProblemsResponse, place: Place) -> (i64, &'static str) 
     };
     match place {
         Place::Workflows => (found.stuck_count, "not progressing"),
-        Place::Schedules => {
-            (count(|problem| !problem.schedule_id.is_empty()), "missed runs or failed")
-        }
+        Place::Schedules => (recurring_problems(found), "failing or overdue"),
         Place::JobQueues => (count(|problem| !problem.job_queue.is_empty()), "stuck or failed"),
         Place::Functions => (count(|problem| !problem.function_id.is_empty()), "stuck or failed"),
         Place::TaskQueues => (

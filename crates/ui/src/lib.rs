@@ -1,8 +1,10 @@
 //! **ui renders the web UI**: HTML pages about workflows, task queues, schedules and the server.
 //!
 //! The pages call the server's API through [`Api`] and have no other source of data. So scripts can get whatever a page
-//! shows. Only the operator's codec server makes payloads readable. May use `ui-kit` and all below it, and nothing of the server.
+//! shows. Only the operator's codec server makes payloads readable. May use `base`, `client`, `due-times`, `sdk-failures` and
+//! `runbooks`, and nothing of the server.
 //!
+//! - [`kit`]: what pages are built from.
 //! - [`routes`]: declares pages, each with the role that it needs.
 //! - [`offers`]: takes out of a page what the visitor may not do.
 //! - [`headers`]: keeps other web sites out.
@@ -17,19 +19,20 @@ mod assets;
 mod audit_export;
 mod frame;
 mod headers;
+mod kit;
 mod offers;
 mod pages;
 mod routes;
 
 pub use audit_export::AuditFormat;
 pub use headers::add_security_headers;
-pub use runbooks::Runbook;
-pub use ui_kit::api::sign_in::{
+pub use kit::api::sign_in::{
     Onward, Proof, SSO_CALLBACK, SignIn, SignedIn, SsoAnswer, has_bearer_token,
 };
-pub use ui_kit::api::{Api, Codec, CodecCall, Failure, Visitor};
-pub use ui_kit::forgery::is_same_origin;
-pub use ui_kit::view::{REFRESH, segment};
+pub use kit::api::{Api, Codec, CodecCall, Failure, Visitor};
+pub use kit::forgery::is_same_origin;
+pub use kit::view::{REFRESH, segment};
+pub use runbooks::Runbook;
 
 use std::sync::Arc;
 
@@ -39,7 +42,7 @@ use axum::response::Response;
 
 /// All pages, for a server whose API is `api`.
 pub fn router(api: Arc<dyn Api>) -> Router {
-    pages::routes(ui_kit::api::Server(api)).layer(map_response(async |mut response: Response| {
+    pages::routes(kit::api::Server(api)).layer(map_response(async |mut response: Response| {
         add_security_headers(response.headers_mut());
         response
     }))

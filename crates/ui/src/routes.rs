@@ -1,6 +1,9 @@
 //! Declares pages. There is no other way to add one, so each page and each form says what it needs
 //! (docs/operate/sign-in.md#pages-and-roles).
 
+use crate::kit::account::{Account, Need};
+use crate::kit::api::Server;
+use crate::kit::view::namespace_of;
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::handler::Handler;
@@ -8,9 +11,6 @@ use axum::http::{Method, StatusCode};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any, get, post};
-use ui_kit::account::{Account, Need};
-use ui_kit::api::Server;
-use ui_kit::view::namespace_of;
 
 /// An address with a method, and what it needs.
 #[derive(Debug, Clone)]

@@ -1,4 +1,4 @@
-//! Finds skips, repeats and the number of passed cases in the output of the test runners.
+//! Finds skips, repeats, failed Rust tests and the number of passed cases in the output of the test runners.
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Findings {
@@ -20,6 +20,31 @@ pub(super) fn scan(output: &str) -> Findings {
         }
     }
     findings
+}
+
+pub(super) struct FailedTest<'o> {
+    pub(super) name: &'o str,
+    /// What it has printed from its first panic on, and then what came before.
+    pub(super) lines: Vec<&'o str>,
+}
+
+/// Reads the sections `failures:` of cargo's tests.
+pub(super) fn failed_tests(output: &str) -> Vec<FailedTest<'_>> {
+    let mut tests = Vec::new();
+    let mut rest = output.lines().filter(|line| !line.is_empty());
+    while let Some(name) = rest.find_map(test_of_heading) {
+        let is_own = |line: &&str| *line != "failures:" && test_of_heading(line).is_none();
+        let mut lines = Vec::from_iter(rest.clone().take_while(is_own));
+        let is_panic = |line: &&str| line.starts_with("thread '") && line.contains(" panicked at ");
+        let panic = lines.iter().position(is_panic).unwrap_or(0);
+        lines.rotate_left(panic);
+        tests.push(FailedTest { name, lines });
+    }
+    tests
+}
+
+fn test_of_heading(line: &str) -> Option<&str> {
+    line.strip_prefix("---- ")?.strip_suffix(" stdout ----")
 }
 
 /// An expected failure counts as a skip. An ignored Rust test does not, because another tier runs it.

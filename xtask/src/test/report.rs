@@ -9,6 +9,9 @@ use super::output::{self, Findings};
 
 /// A CI system may keep only the end of the output, so a failure repeats this many lines of its log.
 const LINES_REPEATED: usize = 60;
+/// It also repeats the first lines of the first Rust tests that have failed.
+const TESTS_REPEATED: usize = 4;
+const LINES_OF_TEST: usize = 20;
 
 /// `tests/shared/needs.py` gives the same reason.
 const NEEDS_LINUX: &str = "it needs Linux";
@@ -36,7 +39,7 @@ impl Outcome {
         let findings = output::scan(&output);
         let failure = failure.or_else(|| objection(&findings, environment::is_ci()));
         let failure =
-            failure.map(|why| format!("{why}. The end of {}:{}", log.display(), end_of(&output)));
+            failure.map(|why| format!("{why}. The end of {}:{}", log.display(), excerpt(&output)));
         Self { name, time: Some(time), failure, findings }
     }
 
@@ -78,9 +81,24 @@ fn is_for_another_system(skip: &str) -> bool {
     !cfg!(target_os = "linux") && skip.ends_with(NEEDS_LINUX)
 }
 
-fn end_of(output: &str) -> String {
-    let skipped = output.lines().count().saturating_sub(LINES_REPEATED);
-    output.lines().skip(skipped).map(|line| format!("\n    {line:.400}")).collect()
+/// The end of a log, and then its failed Rust tests. Cargo goes on after them, so the end says little else.
+fn excerpt(output: &str) -> String {
+    let failed = output::failed_tests(output);
+    let kept = if failed.is_empty() { LINES_REPEATED } else { LINES_OF_TEST };
+    let skipped = output.lines().count().saturating_sub(kept);
+    let mut text = indented(output.lines().skip(skipped));
+    for test in failed.iter().take(TESTS_REPEATED) {
+        let lines = indented(test.lines.iter().copied().take(LINES_OF_TEST));
+        text += &format!("\n  {} has failed:{lines}", test.name);
+    }
+    if failed.len() > TESTS_REPEATED {
+        text += &format!("\n  {} tests have failed in all", failed.len());
+    }
+    text
+}
+
+fn indented<'o>(lines: impl Iterator<Item = &'o str>) -> String {
+    lines.map(|line| format!("\n    {line:.400}")).collect()
 }
 
 /// Minutes and seconds.
@@ -126,6 +144,29 @@ mod tests {
     #[test]
     fn a_filter_that_matches_nothing_fails() {
         assert!(objection(&output::scan("test result: ok. 0 passed; 0 failed"), false).is_some());
+    }
+
+    #[test]
+    fn a_failed_rust_test_is_shown_from_its_panic_on() {
+        let failure = "failures:\n\n---- a::b stdout ----\nseed 1\n\nthread 'a::b' (7) panicked at a.rs:1:2:\n\
+            it is lost\n\nfailures:\n    a::b\n";
+        let later = "test c ... ok\n".repeat(100);
+        let expected = "
+    test c ... ok
+  a::b has failed:
+    thread 'a::b' (7) panicked at a.rs:1:2:
+    it is lost
+    seed 1";
+        let excerpt = excerpt(&format!("{failure}{later}"));
+        assert!(excerpt.ends_with(expected), "{excerpt}");
+    }
+
+    #[test]
+    fn many_long_failures_are_cut() {
+        let failure = format!("---- a stdout ----\n{}", "line\n".repeat(500));
+        let excerpt = excerpt(&failure.repeat(9));
+        assert_eq!(excerpt.matches("line").count(), (TESTS_REPEATED + 1) * LINES_OF_TEST);
+        assert!(excerpt.ends_with("\n  9 tests have failed in all"), "{excerpt}");
     }
 
     #[test]

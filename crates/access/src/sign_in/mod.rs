@@ -1,4 +1,4 @@
-//! What the web UI needs to know its visitors (docs/operate/sign-in.md). `http/pages` connects it with requests and cookies.
+//! What the web UI needs to know its visitors (docs/operate/sign-in.md). `http-port/pages` connects it with requests and cookies.
 //!
 //! - [`sessions`]: who has signed in, in the registry. [`token`]: the secret in the browser's cookie.
 //! - [`guesses`]: slows down those who guess passwords, or sign in again and again. [`queue`]: lets known users pass them.
@@ -40,7 +40,7 @@ pub struct SignIn {
 
 impl SignIn {
     pub async fn open(registries: &Registries, options: SignInOptions) -> Result<Self, OpenError> {
-        let provider = options.oidc.map(Provider::new).transpose().map_err(OpenError::Setting)?;
+        let provider = options.oidc.map(Provider::new).transpose()?;
         let settings = provider.as_ref().map(Provider::settings);
         let sessions = Arc::new(Sessions::open(registries, options.sessions, settings).await?);
         let guesses = Arc::new(Guesses::new(Instant::now()));

@@ -7,16 +7,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::clock::wall_time;
 use base::digest::Digest;
 use base::fair_semaphore::FairSemaphore;
 use base::hosts::{is_protected, network};
-use base::names::is_invisible;
 use base::secret::Secret;
 use base::sync::{Mutex, lock};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use clock::wall_time;
 use engine::values::time::Timestamp;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{Request, Uri, request};
@@ -26,6 +25,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use text::invisible::is_invisible;
 use tokio::time::{Instant, timeout};
 
 use super::attempt::{ATTEMPT_TIME, Attempt};
@@ -33,6 +33,7 @@ use crate::control::Credential;
 use crate::jwt::{ClaimMapper, ClaimNames, Token, claim, expiry, verify};
 use crate::key_set::KeySet;
 use crate::principal::{SSO, Unknown, normal_name};
+use crate::setting_error::{SettingError, Unprotected};
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 /// In bytes: enough for two tokens with some thousand groups. This also bounds what a session keeps of the claims.
@@ -43,7 +44,7 @@ const DISCOVERY_TIME: Duration = Duration::from_secs(300);
 const DISCOVERY_PAUSE: Duration = Duration::from_secs(1);
 /// Strangers can make the server send a code to the provider. It sends this many at a time.
 const EXCHANGES_MAX: usize = 16;
-/// Of these, one network gets so many. That is most of them, because behind a proxy all visitors have one address.
+/// Of these, one network gets this many. That is most of them, because behind a proxy all visitors have one address.
 const EXCHANGES_OF_NETWORK_MAX: usize = 12;
 /// How many finished attempts the server remembers. Beyond that, it relies on the provider to accept a code only once.
 const FINISHED_MAX: usize = 10_000;
@@ -150,9 +151,9 @@ impl Provider {
     /// Does not call the provider, so the server starts without it.
     ///
     /// # Errors
-    /// In words, if a setting is wrong.
-    pub fn new(options: OidcOptions) -> Result<Self, String> {
-        check_address(&options.issuer).map_err(|cause| format!("--oidc-issuer: {cause}"))?;
+    /// If a setting is wrong.
+    pub(crate) fn new(options: OidcOptions) -> Result<Self, SettingError> {
+        check_address(&options.issuer)?;
         Ok(Self {
             mapper: ClaimMapper::new(options.claims.clone(), None)?,
             options,
@@ -204,7 +205,7 @@ impl Provider {
         }
         let addresses = [&found.authorization_endpoint, &found.token_endpoint, &found.jwks_uri];
         for address in addresses.into_iter().chain(&found.userinfo_endpoint) {
-            check_address(address).map_err(SsoError::Provider)?;
+            check_address(address).map_err(|error| SsoError::Provider(error.to_string()))?;
         }
         Ok(found)
     }
@@ -390,7 +391,8 @@ impl Provider {
         let request = request.header(ACCEPT, "application/json").header(USER_AGENT, "steadfast");
         let answer = timeout(ANSWER_TIME, async {
             let request = request.body(Full::new(Bytes::from(body)));
-            self.web.fetch(request.map_err(|error| error.to_string())?, ANSWER_MAX).await
+            let request = request.map_err(|error| error.to_string())?;
+            self.web.fetch(request, ANSWER_MAX).await.map_err(|error| error.to_string())
         });
         let late = |_| Err(format!("no answer within {ANSWER_TIME:?}"));
         let answer = answer.await.unwrap_or_else(late).map_err(failed)?;
@@ -417,12 +419,10 @@ fn encode_form(pairs: &[(&str, &str)]) -> String {
 }
 
 /// Whoever can change the provider's answers can sign in as anybody.
-fn check_address(address: &str) -> Result<(), String> {
+fn check_address(address: &str) -> Result<(), Unprotected> {
     match address.parse().is_ok_and(|address| is_protected(&address)) {
         true => Ok(()),
-        false => {
-            Err(format!("{address:?} must begin with https://; only loopback may use http://"))
-        }
+        false => Err(Unprotected { address: address.to_owned() }),
     }
 }
 

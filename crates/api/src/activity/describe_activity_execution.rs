@@ -24,10 +24,10 @@ pub(crate) async fn handle(
         last_failure: request.include_last_failure,
     };
     let clock = Arc::clone(&frontend.node.clock);
-    let look =
+    let extract =
         move |state: &Execution| Some(activity::describe(state.activity()?, include, clock.now()));
     let run = run_id.filter(|_| !token.is_empty());
     let records = run.map(|run| records_seen(&token, run)).transpose()?;
     let which = (Kind::Activity, request.activity_id, run_id);
-    describe(&frontend, &metadata, &namespace, which, records, look).await
+    describe(&frontend, &metadata, &namespace, which, records, extract).await
 }

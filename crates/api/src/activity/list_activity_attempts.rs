@@ -1,11 +1,11 @@
 //! ListActivityAttempts: all attempts of an activity of a workflow, or of a standalone one. History only has the last one.
 
-use base::page_token::{PageTokens, page_size};
 use engine::execution::{AttemptsCursor, Kind};
 use node::shard::AttemptsRequest;
 use prost::Message as _;
 use proto::Request as _;
 use proto::steadfast::api::v1::{ListActivityAttemptsRequest, ListActivityAttemptsResponse};
+use rpc::page_token::{PageTokens, page_size};
 
 use crate::{Call, WireError, validate};
 

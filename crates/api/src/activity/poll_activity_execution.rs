@@ -13,7 +13,7 @@ pub(crate) async fn handle(
     let run_id = ACTIVITY.target(&request.activity_id, &request.run_id, &frontend.limits)?;
     let until = frontend.waits_until(&metadata);
     let which = (Kind::Activity, request.activity_id.into(), run_id);
-    let look = |state: &Execution| {
+    let extract = |state: &Execution| {
         let state = state.activity()?;
         Some(api::PollActivityExecutionResponse {
             propagated_nexus_serialization_context: None,
@@ -22,7 +22,7 @@ pub(crate) async fn handle(
         })
     };
     let shards = &frontend.node.shards;
-    let seen = shards.read_execution_when(&namespace, which, When::Closed, until, look);
+    let seen = shards.read_execution_when(&namespace, which, When::Closed, until, extract);
     // The activity is still open. The client asks again.
     Ok(seen.await?.flatten().unwrap_or_default())
 }

@@ -1,5 +1,5 @@
-use base::error::WireError;
 use node::matching::QueueKind;
+use rpc::error::WireError;
 
 use crate::workflow::poll_workflow_task_queue::poll;
 use crate::{Call, api, deployment};

@@ -31,7 +31,7 @@ pub(crate) async fn by_id(
 
 /// Only SDKs that replace their connection need this. With the others, a worker is there as long as its connection is.
 fn note_sign_of_life(frontend: &Frontend, metadata: &Metadata, namespace: Uuid, identity: &str) {
-    let silence_max = sdks::silence_max(&metadata.client_name, true);
+    let silence_max = sdk_failures::silence_max(&metadata.client_name, true);
     let counts = !silence_max.is_zero()
         && metadata.forwarded.is_none()
         && identity.len() <= frontend.limits.id_length_max;

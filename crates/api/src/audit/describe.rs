@@ -157,6 +157,8 @@ describers! { |r, to, frontend|
     own::CreateCancellationRequest => to.of("Function", r.cancellation.as_ref().map_or("", |it| &it.function_id));
     own::DeleteCancellationRequest => to.of("Cancellation", &r.id);
 
+    own::ChangeRecurringWorkRequest => recurring_work(&mut to.detail, r);
+
     api::StartBatchOperationRequest => batch(to, r, &frontend.limits);
     own::StartBulkActionRequest => describe_bulk(to, r, &frontend.limits);
     api::StopBatchOperationRequest => to.detail.text("reason", &r.reason);
@@ -208,7 +210,7 @@ describers! { |r, to, frontend|
 const DEPLOYMENT: &str = "WorkerDeployment";
 const PRINCIPAL: &str = "Principal";
 const TERMINATES: &str = "terminates an open run";
-/// So many bytes fit into an entry, however they are escaped.
+/// This many bytes fit into an entry, however they are escaped.
 const QUERY_PART_MAX: usize = 400;
 
 impl Description {
@@ -497,6 +499,14 @@ fn quota(to: &mut Description, request: &own::SetQuotaRequest) {
 fn span<'d>(detail: &'d mut Detail, name: &str, span: &Option<proto::Duration>) -> &'d mut Detail {
     let span = span.as_ref().filter(|span| !duration(Some(span)).is_zero());
     detail.text(name, &span.map(span_text).unwrap_or_default())
+}
+
+fn recurring_work(detail: &mut Detail, request: &own::ChangeRecurringWorkRequest) {
+    detail
+        .text("action", &format!("{:?}", request.action()))
+        .text("queue", request.key.as_ref().map_or("", |key| &key.job_queue))
+        .text("reason", &request.reason);
+    span(detail, "grace period", &request.grace_period);
 }
 
 /// In the largest unit that loses nothing: `30d`, `90m`.

@@ -4,10 +4,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use access::normal_name;
-use base::page_token::{PageTokens, page_size};
 use engine::values::time::Timestamp;
 use node::registry::namespaces::Entry;
 use proto::steadfast::api::v1::{AuditOutcome, ListAuditEntriesRequest, ListAuditEntriesResponse};
+use rpc::page_token::{PageTokens, page_size};
 use store::AuditQuery;
 use telemetry::audit::shown;
 

@@ -11,7 +11,8 @@ pub(crate) async fn handle(
         return Err(WireError::invalid("JobId is not set on request."));
     }
     let kind = Kind::BatchOperation;
-    let look = |state: &Execution| state.batch_operation().map(batch::State::describe);
-    let described = frontend.node.shards.read_execution(&namespace, kind, id.as_str(), None, look);
+    let extract = |state: &Execution| state.batch_operation().map(batch::State::describe);
+    let described =
+        frontend.node.shards.read_execution(&namespace, kind, id.as_str(), None, extract);
     described.await?.ok_or_else(|| missing(kind.number(), &id, None).into())
 }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::{Call, WireError, api};
 
 /// How long the answer waits for a bulk action to end its page.
-const PATIENCE: Duration = Duration::from_secs(2);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) async fn handle(
     Call { frontend, request, namespace, .. }: Call<api::StopBatchOperationRequest>,
@@ -23,7 +23,7 @@ pub(crate) async fn handle(
     let shards = &frontend.node.shards;
     shards.step(&namespace, request.job_id.as_str(), None, stop).await?;
     let (which, until) =
-        ((Kind::BatchOperation, request.job_id.into(), None), Instant::now() + PATIENCE);
+        ((Kind::BatchOperation, request.job_id.into(), None), Instant::now() + PAGE_TIMEOUT);
     // The stop is durable, whatever this says.
     let _ = shards.read_execution_when(&namespace, which, When::Closed, until, |_| ()).await;
     Ok(api::StopBatchOperationResponse {})

@@ -2,11 +2,11 @@
 
 use std::convert::Infallible;
 
-use base::error::WireError;
 use engine::workflows::batch::{Bulk, ChangeKind, Job, Listed, Page, Position, Progress, Target};
 use futures_util::{StreamExt, stream};
 use prost::Message as _;
 use proto::steadfast::api::v1::BulkTarget;
+use rpc::error::WireError;
 use tokio::sync::Mutex;
 use tokio::time::Interval;
 
@@ -16,7 +16,7 @@ use crate::bulk::{Calls, Effect, Selection};
 /// The jobs on a page share a commit, and the workers of their queue wait for it.
 const JOBS_PAGE: usize = 200;
 const RUNS_PAGE: usize = 25;
-/// A page is recorded after so many searches, even if it is empty.
+/// A page is recorded after this many searches, even if it is empty.
 const SEARCHES_MAX: usize = 50;
 
 pub(super) struct Driver {
@@ -35,7 +35,7 @@ impl Driver {
         let selection = Selection::new(calls, bulk.action.clone(), bulk.snapshot.clone());
         let given = job.request.as_ref().map_or("", |request| &request.reason);
         let reason =
-            format!("{} (bulk action {})", prose::cut(given, 120), prose::cut(job.id(), 100));
+            format!("{} (bulk action {})", text::cut(given, 120), text::cut(job.id(), 100));
         Self { journal, selection, reason: reason.trim().to_owned(), pace }
     }
 
@@ -152,7 +152,7 @@ fn page_of(listed: Listed, effects: Vec<Option<Effect>>) -> Page {
             Some(Effect::Skipped) => page.passed_over += 1,
             Some(Effect::Failed(error)) => {
                 page.failed += 1;
-                let error = prose::cut(&error, 300);
+                let error = text::cut(&error, 300);
                 page.failures.push(BulkTarget { id: target.id, error, ..BulkTarget::default() });
             }
         }

@@ -4,10 +4,10 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::error::{CallError, WireError};
 use engine::Namespace;
 use engine::execution::{Execution, Kind};
 use engine::workflows::batch::{ChangeKind, Input, Outcome, Progress, outcome};
+use rpc::error::{CallError, WireError};
 use tokio::time::{Interval, MissedTickBehavior};
 use uuid::Uuid;
 

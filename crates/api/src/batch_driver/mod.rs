@@ -18,12 +18,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use base::background::restarting;
-use base::error::CallError;
 use engine::execution::StartInput;
 use engine::values::rejection::Rejection;
 use engine::workflows::batch::{Job, Progress};
+use futures_util::future::BoxFuture;
 use node::registry::namespaces::{NamespaceById, NamespaceLookup};
 use prost::Message;
+use rpc::error::CallError;
 use store::StoreError;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -60,43 +61,45 @@ pub fn serve(frontend: &Arc<Frontend>, mut asked: mpsc::UnboundedReceiver<store:
 ///
 /// # Errors
 /// The store cannot be read.
-pub async fn take_over(frontend: &Frontend) -> Result<(), StoreError> {
-    let store = frontend.node.store.as_ref();
-    let progress: HashMap<_, _> = store.meta_scan(PROGRESS).await?.into_iter().collect();
-    let mut done = Vec::new();
-    for (key, bytes) in store.meta_scan(JOB).await? {
-        let name = key.strip_prefix(JOB).unwrap_or_default();
-        let namespace = name.split('/').next().and_then(|id| id.parse().ok());
-        let progress_key = format!("{PROGRESS}{name}");
-        let progress = progress.get(&progress_key).cloned().unwrap_or_default();
-        let (Some(namespace), Ok(job), Ok(progress)) =
-            (namespace, Job::decode(bytes), Progress::decode(progress))
-        else {
-            tracing::warn!(key, "a stored batch operation cannot be read and is not started");
-            continue;
-        };
-        match frontend.namespaces.namespace_by_id(namespace) {
-            NamespaceLookup::Known(namespace) => {
-                let input = StartInput::BatchOperation(Box::new((job, progress)));
-                match frontend.node.shards.start_execution(&namespace, input).await {
-                    Ok(_) | Err(CallError::Rejected(Rejection::AlreadyStarted { .. })) => {}
-                    Err(error) => {
-                        tracing::warn!(key, %error, "a stored batch operation cannot be started");
-                        continue;
+pub fn take_over(frontend: &Frontend) -> BoxFuture<'_, Result<(), StoreError>> {
+    Box::pin(async move {
+        let store = frontend.node.store.as_ref();
+        let progress: HashMap<_, _> = store.meta_scan(PROGRESS).await?.into_iter().collect();
+        let mut done = Vec::new();
+        for (key, bytes) in store.meta_scan(JOB).await? {
+            let name = key.strip_prefix(JOB).unwrap_or_default();
+            let namespace = name.split('/').next().and_then(|id| id.parse().ok());
+            let progress_key = format!("{PROGRESS}{name}");
+            let progress = progress.get(&progress_key).cloned().unwrap_or_default();
+            let (Some(namespace), Ok(job), Ok(progress)) =
+                (namespace, Job::decode(bytes), Progress::decode(progress))
+            else {
+                tracing::warn!(key, "a stored batch operation cannot be read and is not started");
+                continue;
+            };
+            match frontend.namespaces.namespace_by_id(namespace) {
+                NamespaceLookup::Known(namespace) => {
+                    let input = StartInput::BatchOperation(Box::new((job, progress)));
+                    match frontend.node.shards.start_execution(&namespace, input).await {
+                        Ok(_) | Err(CallError::Rejected(Rejection::AlreadyStarted { .. })) => {}
+                        Err(error) => {
+                            tracing::warn!(key, %error, "a stored batch operation cannot be started");
+                            continue;
+                        }
                     }
                 }
+                NamespaceLookup::Deleted(_) => {}
+                NamespaceLookup::Unknown => {
+                    tracing::warn!(key, "the namespace of a stored batch operation is unknown");
+                    continue;
+                }
             }
-            NamespaceLookup::Deleted(_) => {}
-            NamespaceLookup::Unknown => {
-                tracing::warn!(key, "the namespace of a stored batch operation is unknown");
-                continue;
-            }
+            done.extend([(key, None), (progress_key, None)]);
         }
-        done.extend([(key, None), (progress_key, None)]);
-    }
-    // A server must start even on a full disk, so it only writes if it has to.
-    if !done.is_empty() {
-        store.meta_put(done).await?;
-    }
-    Ok(())
+        // A server must start even on a full disk, so it only writes if it has to.
+        if !done.is_empty() {
+            store.meta_put(done).await?;
+        }
+        Ok(())
+    })
 }

@@ -6,7 +6,6 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::error::{CallError, WireError};
 use bytes::Bytes;
 use engine::execution::{Execution, Kind};
 use engine::values::time::Timestamp;
@@ -26,6 +25,7 @@ use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1 as api;
 use proto::temporal::api::workflowservice::v1::start_batch_operation_request::Operation;
+use rpc::error::{CallError, WireError};
 use store::ExecutionKey;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, Interval};
@@ -73,10 +73,10 @@ async fn drive(
 ) -> Result<Option<Progress>, CallError> {
     let lookup = frontend.namespaces.namespace_by_id(key.namespace);
     let Some(namespace) = lookup.known() else { return Ok(None) };
-    let look = |state: &Execution| state.batch_operation().map(|state| state.job.clone());
+    let extract = |state: &Execution| state.batch_operation().map(|state| state.job.clone());
     let (kind, run_id) = (Kind::BatchOperation, Some(key.run_id));
     let shards = &frontend.node.shards;
-    let found = shards.read_execution(&namespace, kind, key.id.clone(), run_id, look);
+    let found = shards.read_execution(&namespace, kind, key.id.clone(), run_id, extract);
     let Some(job) = found.await? else { return Ok(None) };
     let which = (kind, key.id.clone(), run_id);
     let closed = shards.read_execution_when(&namespace, which, When::Closed, far_away(), progress);
@@ -476,14 +476,15 @@ mod tests {
 
     /// Waits until the job has ended.
     async fn ended(env: &TestEnv) -> (Arc<Job>, Progress) {
-        let look = |state: &Execution| {
+        let extract = |state: &Execution| {
             let state = state.batch_operation()?;
             Some((state.job.clone(), state.progress.clone()))
         };
         let which = (Kind::BatchOperation, "job".into(), None);
         let shards = &env.frontend.node.shards;
         let namespace = env.frontend.namespaces.by_name("default").unwrap().namespace.clone();
-        let ended = shards.read_execution_when(&namespace, which, When::Closed, far_away(), look);
+        let ended =
+            shards.read_execution_when(&namespace, which, When::Closed, far_away(), extract);
         ended.await.unwrap().unwrap().unwrap()
     }
 

@@ -1,16 +1,16 @@
-use base::error::CallError;
 use engine::execution::{Execution, Kind};
 use engine::workflows::batch::State;
 use proto::steadfast::api::v1 as own;
+use rpc::error::CallError;
 
 use crate::{Call, WireError};
 
 pub(crate) async fn handle(
     Call { frontend, request, namespace, .. }: Call<own::DescribeBulkActionRequest>,
 ) -> Result<own::DescribeBulkActionResponse, WireError> {
-    let look = |state: &Execution| state.batch_operation().and_then(State::describe_bulk);
+    let extract = |state: &Execution| state.batch_operation().and_then(State::describe_bulk);
     let (shards, id) = (&frontend.node.shards, request.job_id);
-    match shards.read_execution(&namespace, Kind::BatchOperation, id, None, look).await {
+    match shards.read_execution(&namespace, Kind::BatchOperation, id, None, extract).await {
         Ok(Some(described)) => Ok(described),
         Ok(None) | Err(CallError::Rejected(_)) => {
             Err(WireError::not_found("there is no bulk action with this job_id"))

@@ -41,7 +41,7 @@ impl Selection {
         match self.read(Kind::Describe(Nothing {})).await? {
             Some(outcome::Kind::Queue(queue)) if queue.exists => Ok(()),
             _ => {
-                let name = prose::cut(&self.action.job_queue, 200);
+                let name = text::cut(&self.action.job_queue, 200);
                 Err(WireError::not_found(format!("there is no job queue {name:?}")))
             }
         }

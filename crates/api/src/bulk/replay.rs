@@ -6,9 +6,9 @@ use std::slice;
 
 use engine::events::event_bus::read::{self, Lineage};
 use engine::events::functions::event::INVOKED;
-use prose::search::Needle;
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{FunctionRun, ListFunctionRunsRequest, WorkFilter};
+use text::search::Needle;
 
 use super::selection::Selection;
 use crate::WireError;

@@ -6,20 +6,35 @@ use engine::events::functions::json::error_text;
 use engine::values::time::Timestamp;
 use engine::workflows::batch::Position;
 use engine::workflows::batch::bulk::{leads_to_stuck, status_word};
-use prose::search::Needle;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{BulkTarget, FunctionRun, FunctionRunStatus, WorkFilter};
+use text::search::Needle;
 use tonic::Code;
 use uuid::Uuid;
 
 use super::selection::{Effect, Found, Selection};
 use crate::WireError;
 
-/// One call reads so many runs by their ids.
+/// One call reads this many runs by their ids.
 const DESCRIBED_MAX: usize = 25;
-/// The step of a replay must be in one of so many runs.
+/// The step of a replay must be in one of this many runs.
 const STEP_SEARCHED: usize = 100;
+
+/// Why an action cannot apply to a run that it names. The text follows the id of the run.
+#[derive(Debug, thiserror::Error)]
+enum Misfit {
+    #[error("does not exist")]
+    Missing,
+    #[error("belongs to another function")]
+    OtherFunction,
+    #[error("is {}, not {}", status_word(*found), status_word(*wanted))]
+    Status { found: FunctionRunStatus, wanted: FunctionRunStatus },
+    #[error("is not stuck")]
+    NotStuck,
+    #[error("is that of a durable endpoint")]
+    DurableEndpoint,
+}
 
 impl Selection {
     /// `None` if there is no such run.
@@ -54,7 +69,7 @@ impl Selection {
         if id.is_empty() || apps.have_function(self.calls.namespace.id, id).await? {
             return Ok(());
         }
-        let name = prose::cut(id, 200);
+        let name = text::cut(id, 200);
         if self.calls.call(self.list_request(1)).await?.runs.is_empty() {
             return Err(WireError::not_found(format!("there is no function {name:?}")));
         }
@@ -94,8 +109,8 @@ impl Selection {
             return Ok(());
         }
         let known =
-            if names.is_empty() { "none".to_owned() } else { prose::cut(&names.join(", "), 300) };
-        let wanted = prose::cut(wanted, 200);
+            if names.is_empty() { "none".to_owned() } else { text::cut(&names.join(", "), 300) };
+        let wanted = text::cut(wanted, 200);
         Err(WireError::invalid(format!(
             "these runs have no step {wanted:?}; their steps are: {known}"
         )))
@@ -146,20 +161,18 @@ impl Selection {
     }
 
     /// A run that the action names, or why it cannot apply.
-    fn fitting(&self, run: Option<FunctionRun>) -> Result<FunctionRun, String> {
+    fn fitting(&self, run: Option<FunctionRun>) -> Result<FunctionRun, Misfit> {
         let (function, status) = (&self.action.function_id, self.action.run_status());
         match run {
-            None => Err("does not exist".to_owned()),
+            None => Err(Misfit::Missing),
             Some(run) if !function.is_empty() && run.function_id != *function => {
-                Err("belongs to another function".to_owned())
+                Err(Misfit::OtherFunction)
             }
             Some(run) if run.status() != status => {
-                Err(format!("is {}, not {}", status_word(run.status()), status_word(status)))
+                Err(Misfit::Status { found: run.status(), wanted: status })
             }
-            Some(run) if self.action.only_stuck && !run.is_stuck => Err("is not stuck".to_owned()),
-            Some(run) if self.needs_request(&run) => {
-                Err("is that of a durable endpoint".to_owned())
-            }
+            Some(run) if self.action.only_stuck && !run.is_stuck => Err(Misfit::NotStuck),
+            Some(run) if self.needs_request(&run) => Err(Misfit::DurableEndpoint),
             Some(run) => Ok(run),
         }
     }

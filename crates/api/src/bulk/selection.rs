@@ -13,7 +13,7 @@ use crate::WireError;
 /// How many targets one call counts.
 pub(super) const COUNTED: usize = 1000;
 /// A page of a preview begins no further call after this time.
-const PATIENCE: Duration = Duration::from_millis(40);
+const PREVIEW_TIMEOUT: Duration = Duration::from_millis(40);
 
 pub(crate) struct Selection {
     pub(super) calls: Calls,
@@ -131,7 +131,7 @@ impl Selection {
 
     /// Counts for a short time. At the end of the targets, the snapshot of the preview gets their total.
     pub(super) async fn count(&self, preview: &mut Preview) -> Result<SearchProgress, WireError> {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + PREVIEW_TIMEOUT;
         let is_newest_first = !self.is_about_jobs() && !self.is_named();
         loop {
             let found = self.find_in_order(&preview.position, COUNTED, false).await?;

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::error::CallError;
 use engine::Namespace;
 use engine::execution::{Execution, Kind, StartInput};
 use engine::values::rejection::Rejection;
@@ -11,6 +10,7 @@ use engine::workflows::batch::{BULK_TYPE, Bulk, Job, Progress, Snapshot};
 use node::peers::BULK_LEVEL;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::BulkAction;
+use rpc::error::CallError;
 use tonic::Code;
 
 use super::calls::Calls;
@@ -18,7 +18,7 @@ use super::selection::Selection;
 use crate::batch::start_batch_operation::count_running;
 use crate::{Call, Frontend, Metadata, WireError, api, validate};
 
-/// So many bulk actions may run in a namespace.
+/// This many bulk actions may run in a namespace.
 const RUNNING_MAX: u64 = 100;
 
 pub(crate) async fn handle(
@@ -64,9 +64,10 @@ async fn is_repeat(
     id: &str,
     action: &BulkAction,
 ) -> Result<bool, WireError> {
-    let look = |state: &Execution| state.batch_operation().map(|state| state.job.clone());
+    let extract = |state: &Execution| state.batch_operation().map(|state| state.job.clone());
     let shards = &frontend.node.shards;
-    let job = match shards.read_execution(namespace, Kind::BatchOperation, id, None, look).await {
+    let job = match shards.read_execution(namespace, Kind::BatchOperation, id, None, extract).await
+    {
         Err(CallError::Rejected(_)) => return Ok(false),
         found => found?,
     };

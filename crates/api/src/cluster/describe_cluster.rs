@@ -1,7 +1,7 @@
 //! DescribeCluster: the nodes, their shards, the standbys of the database, the sites, and what is wrong with them. It answers within seconds,
 //! also while nodes or the database do not.
 
-use base::clock::wall_time;
+use clock::wall_time;
 use engine::values::time::wire;
 use node::cluster::problems::FENCE_COUNTS_FOR;
 use node::cluster::sites;
@@ -51,7 +51,7 @@ pub(crate) async fn handle(
         }
     }
     let error = replication.as_ref().err().or(events.as_ref().err());
-    cluster.database_error = error.cloned().unwrap_or_default();
+    cluster.database_error = error.map(ToString::to_string).unwrap_or_default();
     cluster.replication = replication.unwrap_or_default();
     cluster.events = events.unwrap_or_else(|_| node.own_fences());
     cluster.problems = node.problems_of(&cluster, wall_time().before(FENCE_COUNTS_FOR));

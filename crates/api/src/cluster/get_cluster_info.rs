@@ -1,4 +1,4 @@
-use base::error::WireError;
+use rpc::error::WireError;
 
 use crate::call::{SERVER_VERSION, SUPPORTED_CLIENTS};
 use crate::{Call, api};

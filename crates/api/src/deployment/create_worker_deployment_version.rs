@@ -20,8 +20,8 @@ pub(crate) async fn handle(
     refuse_scaling_groups(groups.map(|(name, group)| (name, Some(group))))?;
     let request_id = request_id(request.request_id);
     let name = &version.deployment_name;
-    change(&frontend, namespace.id, name, false, |deployment, around| {
-        deployment.create_version(&version.build_id, &request_id, &request.identity, around)
+    change(&frontend, namespace.id, name, false, |deployment, diagnosis| {
+        deployment.create_version(&version.build_id, &request_id, &request.identity, diagnosis)
     })
     .await?;
     Ok(api::CreateWorkerDeploymentVersionResponse {})

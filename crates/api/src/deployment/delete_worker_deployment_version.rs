@@ -14,8 +14,8 @@ pub(crate) async fn handle(
         identity: request.identity,
     };
     let name = &version.deployment_name;
-    change(&frontend, namespace.id, name, false, |deployment, around| {
-        deployment.delete_version(&input, around)
+    change(&frontend, namespace.id, name, false, |deployment, diagnosis| {
+        deployment.delete_version(&input, diagnosis)
     })
     .await?;
     Ok(api::DeleteWorkerDeploymentVersionResponse {})

@@ -1,7 +1,7 @@
 //! ListWorkerDeployments: sorted by name.
 
-use base::page_token::{PageTokens, page_size};
 use bytes::Bytes;
+use rpc::page_token::{PageTokens, page_size};
 
 use crate::{Call, WireError, api};
 

@@ -15,9 +15,8 @@ pub(crate) mod set_worker_deployment_manager;
 pub(crate) mod set_worker_deployment_ramping_version;
 pub(crate) mod update_worker_deployment_version_metadata;
 
-use base::error::WireError;
 use engine::routing::deployment::{
-    Deployment, Surroundings, Version, check_build_id, check_name, normalised,
+    Deployment, DeploymentContext, Version, check_build_id, check_name, normalised,
 };
 use engine::values::rejection::Rejection;
 use engine::workflows::workflow::state::versioning::override_target;
@@ -26,6 +25,7 @@ use proto::temporal::api::common::v1::{WorkerVersionCapabilities, WorkerVersionS
 use proto::temporal::api::deployment::v1::{WorkerDeploymentOptions, WorkerDeploymentVersion};
 use proto::temporal::api::enums::v1::WorkerVersioningMode;
 use proto::temporal::api::workflow::v1::VersioningOverride;
+use rpc::error::WireError;
 use uuid::Uuid;
 
 use crate::Frontend;
@@ -134,7 +134,7 @@ pub(crate) async fn change<T>(
     namespace: Uuid,
     name: &str,
     create: bool,
-    change: impl Fn(&mut Deployment, Surroundings<'_>) -> Result<T, Rejection>,
+    change: impl Fn(&mut Deployment, DeploymentContext<'_>) -> Result<T, Rejection>,
 ) -> Result<T, WireError> {
     let now = frontend.node.clock.now();
     let matching = &frontend.node.matching;
@@ -158,8 +158,8 @@ pub(crate) async fn reactivate(
     if !idle {
         return;
     }
-    let changed = change(frontend, namespace, name, false, |deployment, around| {
-        deployment.reactivate(&version.build_id, around.now);
+    let changed = change(frontend, namespace, name, false, |deployment, diagnosis| {
+        deployment.reactivate(&version.build_id, diagnosis.now);
         Ok(())
     });
     if let Err(error) = changed.await {

@@ -27,8 +27,8 @@ pub(crate) async fn handle(
         conflict_token: request.conflict_token.to_vec(),
         allow_no_pollers: create,
     };
-    let changed = change(&frontend, namespace.id, name, create, |deployment, around| {
-        let before = deployment.set_current_version(&input, around)?;
+    let changed = change(&frontend, namespace.id, name, create, |deployment, diagnosis| {
+        let before = deployment.set_current_version(&input, diagnosis)?;
         Ok((before, deployment.conflict_token.clone()))
     });
     let (previous_version, conflict_token) = changed.await?;

@@ -28,8 +28,8 @@ pub(crate) async fn handle(
         conflict_token: request.conflict_token.to_vec(),
         allow_no_pollers: create,
     };
-    let changed = change(&frontend, namespace.id, name, create, |deployment, around| {
-        let before = deployment.set_ramping_version(&input, around)?;
+    let changed = change(&frontend, namespace.id, name, create, |deployment, diagnosis| {
+        let before = deployment.set_ramping_version(&input, diagnosis)?;
         Ok((before, deployment.conflict_token.clone()))
     });
     let ((previous_version, previous_percentage), conflict_token) = changed.await?;

@@ -9,7 +9,7 @@ use engine::Namespace;
 use engine::events::event_bus::read;
 use engine::events::function_run::listed::{self, STUCK_REASONS, problem_name};
 use engine::execution::Kind;
-use engine::explain::{Surroundings, function};
+use engine::explain::{ExplainContext, function};
 use engine::search::search_attributes::PROBLEM;
 use engine::values::time::Timestamp;
 use node::Node;
@@ -18,11 +18,11 @@ use proto::steadfast::api::v1::{self as own, Reason};
 use store::{Column, Filter, SearchAttributeType, Value};
 use uuid::Uuid;
 
+use super::context::Diagnosis;
 use super::problem_search::{Listed, Problems};
-use super::surroundings::Around;
 use crate::WireError;
 
-/// A line is listed when it has lasted so long.
+/// A line is listed when it has lasted this long.
 const LINE_LISTED_AFTER: Duration = Duration::from_secs(5);
 
 /// A failure of more runs than these pages have stays listed after their replay.
@@ -90,11 +90,11 @@ pub(crate) async fn with_what_waits(
     Ok(functions)
 }
 
-impl Around<'_> {
+impl Diagnosis<'_> {
     /// The first `max` groups of stuck runs get an example.
     pub(crate) async fn function_problems(
         self,
-        server: &Surroundings,
+        server: &ExplainContext,
         max: usize,
     ) -> Result<Problems, WireError> {
         let (groups, mut problems) = self.groups(stuck_for(&[Reason::FunctionFails])).await?;

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use crate::WireError;
 
-/// An answer is fresh for so many times longer than it took to find. So nobody can make the server spend more than one
+/// An answer is fresh for this many times longer than it took to find. So nobody can make the server spend more than one
 /// twentieth of a core on this.
 const FRESH_FOR: u32 = 20;
 /// No answer is fresh for longer.
@@ -23,9 +23,9 @@ const OLD_MAX: Duration = Duration::from_secs(15 * 60);
 /// A search that finds fewer executions with a problem was only slow by chance. Its answer must not hide new problems.
 const MANY: i64 = 1000;
 const OLD_MAX_WITH_FEW: Duration = Duration::from_secs(60);
-/// So long, callers get an old answer while the server looks for a new one.
+/// This long, callers get an old answer while the server looks for a new one.
 const USED_FOR: Duration = Duration::from_secs(15);
-/// The caller who begins that search waits so long for it, because an operator wants to see what a remedy has done.
+/// The caller who begins that search waits this long for it, because an operator wants to see what a remedy has done.
 const RENEWAL_WAIT: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Debug)]

@@ -1,29 +1,28 @@
-//! Explains the executions that a request needs besides its own subject: children, the rows of a list, schedules. In a
+//! Explains the executions that a request needs besides its own subject: children, and the rows of a list. In a
 //! cluster, the owner of each one does this, because only the owner has its whole state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::error::Redirect;
-use engine::explain::{self, Surroundings};
+use engine::explain::{self, ExplainContext};
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::{StreamExt as _, stream};
 use node::peers::{Kind, PeerRequest, Peers, id_of};
 use prost::Message;
-use proto::steadfast::api::v1::{Explanation, WorkflowSummary};
+use proto::steadfast::api::v1::{Explanation, RecurringKey, RecurringKind, WorkflowSummary};
+use rpc::error::Redirect;
 use store::Member;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 use uuid::Uuid;
 
-use super::schedules::schedule_of;
-use super::surroundings::{Around, Inquiry};
+use super::context::{Diagnosis, Inquiry};
 use crate::forward::ForwardedCall;
 use crate::{Frontend, WireError};
 
 /// How long one request waits in total for shards that move or have no owner, and how often it asks for them.
-const PATIENCE: Duration = Duration::from_secs(2);
+const OWNER_TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(50);
 /// How long an owner may take. It may have to ask a worker, and other nodes.
 const ANSWER_TIME: Duration = Duration::from_secs(6);
@@ -41,7 +40,7 @@ pub struct AskOwner {
     suggests: bool,
     #[prost(message, repeated, tag = "4")]
     subjects: Vec<Subject>,
-    /// See [`Surroundings::fault`].
+    /// See [`ExplainContext::fault`].
     #[prost(string, optional, tag = "5")]
     fault: Option<String>,
 }
@@ -54,7 +53,7 @@ struct Subject {
     id: String,
     #[prost(bytes = "vec", optional, tag = "3")]
     run_id: Option<Vec<u8>>,
-    /// As for [`Around::workflow`].
+    /// As for [`Diagnosis::workflow`].
     #[prost(uint32, tag = "4")]
     depth: u32,
     #[prost(bool, tag = "5")]
@@ -66,6 +65,7 @@ struct Subject {
 enum Topic {
     Workflow = 0,
     Summary = 1,
+    /// Only nodes of earlier versions ask for it.
     Schedule = 2,
 }
 
@@ -120,12 +120,12 @@ impl Subject {
     }
 }
 
-impl Around<'_> {
+impl Diagnosis<'_> {
     /// As [`Self::workflow`], for workflows of any node. Each has its id, its run, and whether its code is asked.
     pub(crate) async fn workflows(
         self,
         workflows: Vec<(&str, Option<Uuid>, bool)>,
-        server: &Surroundings,
+        server: &ExplainContext,
         depth: usize,
     ) -> Vec<Result<Explanation, WireError>> {
         let subject = |(id, run_id, asks)| Subject {
@@ -141,7 +141,7 @@ impl Around<'_> {
     pub(crate) async fn summaries(
         self,
         workflows: &[(&str, Option<Uuid>)],
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Vec<WorkflowSummary> {
         let subjects: Vec<_> = workflows
             .iter()
@@ -151,17 +151,7 @@ impl Around<'_> {
         answers.into_iter().map(|answer| answer.summary.unwrap_or_default()).collect()
     }
 
-    pub(crate) async fn explain_schedules(
-        self,
-        ids: &[&str],
-        server: &Surroundings,
-    ) -> Vec<Result<Explanation, WireError>> {
-        let subjects: Vec<_> =
-            ids.iter().map(|id| Subject::new(Topic::Schedule, id, None)).collect();
-        self.answers(&subjects, server).await.into_iter().map(Answer::into_explanation).collect()
-    }
-
-    async fn answers(self, subjects: &[Subject], server: &Surroundings) -> Vec<Answer> {
+    async fn answers(self, subjects: &[Subject], server: &ExplainContext) -> Vec<Answer> {
         let mut answers = self.answers_here(subjects, server).await;
         let Some(peers) = &self.frontend.node.peers else { return answers };
         loop {
@@ -183,7 +173,7 @@ impl Around<'_> {
                 answers[index] = answer;
             }
             if answers.iter().all(|answer| answer.missing_shard.is_none())
-                || *self.inquiry.waits_until.get_or_init(|| Instant::now() + PATIENCE)
+                || *self.inquiry.waits_until.get_or_init(|| Instant::now() + OWNER_TIMEOUT)
                     <= Instant::now()
             {
                 return answers;
@@ -198,7 +188,7 @@ impl Around<'_> {
         peers: &Peers,
         owner: &Member,
         subjects: Vec<Subject>,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Vec<Answer> {
         if owner.id == peers.id {
             return self.answers_here(&subjects, server).await;
@@ -217,7 +207,7 @@ impl Around<'_> {
         answers.ok().and_then(Result::ok).map(|answers| answers.all).unwrap_or_default()
     }
 
-    async fn answers_here(self, subjects: &[Subject], server: &Surroundings) -> Vec<Answer> {
+    async fn answers_here(self, subjects: &[Subject], server: &ExplainContext) -> Vec<Answer> {
         // How many are read at the same time.
         let together = match subjects.first().map(Subject::topic) {
             Some(Topic::Workflow) => subjects.len(),
@@ -232,7 +222,7 @@ impl Around<'_> {
     fn answer_here<'a>(
         self,
         subject: &'a Subject,
-        server: &'a Surroundings,
+        server: &'a ExplainContext,
     ) -> BoxFuture<'a, Answer>
     where
         Self: 'a,
@@ -245,7 +235,10 @@ impl Around<'_> {
                 Topic::Workflow => {
                     self.workflow(id, run_id, server, *depth as usize, *asks).await.map(explained)
                 }
-                Topic::Schedule => schedule_of(self, id, server, false).await.map(explained),
+                Topic::Schedule => {
+                    let key = RecurringKey::new(RecurringKind::Schedule, id);
+                    self.recurring(&key, server, false).await.map(explained)
+                }
                 Topic::Summary => self.summary(id, run_id, server).await,
             };
             answer.unwrap_or_else(Answer::from)
@@ -256,7 +249,7 @@ impl Around<'_> {
         self,
         id: &str,
         run_id: Option<Uuid>,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Result<Answer, WireError> {
         let workflow = self.read_soon(id, run_id).await?;
         let mut known = self.of(&workflow, server).await;
@@ -274,14 +267,16 @@ impl Around<'_> {
 
 impl Frontend {
     /// Answers a peer.
-    pub async fn explain_for_peer(self: &Arc<Self>, request: AskOwner) -> Answers {
-        let Some(entry) = self.namespaces.by_id(id_of(&request.namespace)) else {
-            return Answers::default();
-        };
-        let (namespace, metadata) = (&Arc::clone(&entry.namespace), &request.caller.metadata());
-        let inquiry = &Inquiry::new(self, request.suggests);
-        let around = Around { frontend: self, namespace, metadata, inquiry };
-        let server = Surroundings { fault: request.fault, ..around.sound_server() };
-        Answers { all: around.answers_here(&request.subjects, &server).await }
+    pub fn explain_for_peer(self: &Arc<Self>, request: AskOwner) -> BoxFuture<'_, Answers> {
+        Box::pin(async move {
+            let Some(entry) = self.namespaces.by_id(id_of(&request.namespace)) else {
+                return Answers::default();
+            };
+            let (namespace, metadata) = (&Arc::clone(&entry.namespace), &request.caller.metadata());
+            let inquiry = &Inquiry::new(self, request.suggests);
+            let diagnosis = Diagnosis { frontend: self, namespace, metadata, inquiry };
+            let server = ExplainContext { fault: request.fault, ..diagnosis.sound_server() };
+            Answers { all: diagnosis.answers_here(&request.subjects, &server).await }
+        })
     }
 }

@@ -1,32 +1,31 @@
 //! Finds the problems of a namespace, for ListProblems and for the alerts. Stuck workflows and new failures are found by
 //! their search attributes, so the search does not read each of them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::{Kind, job_queue};
 use engine::explain::problem::Group;
-use engine::explain::{Surroundings, problem};
-use engine::search::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR};
+use engine::explain::{ExplainContext, problem};
+use engine::search::search_attributes::{CRON, PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR};
 use engine::values::spelling::camel;
 use engine::values::time::Timestamp;
-use engine::workflows::schedule::WORKFLOW_ID_PREFIX;
+use futures_util::future::BoxFuture;
 use node::matching::Survey;
 use node::visibility::{
     RECENT_FOR, closed_recently, count_groups, kind_is, open, status_is, stuck, text_is,
 };
-use node::{Node, visibility};
 use proto::steadfast::api::v1::{Problem, Reason};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
 use serde::{Deserialize, Serialize};
 use store::{Column, Comparison, Filter, OrderBy, SearchAttributeType, Value};
-use tonic::Code;
 use uuid::Uuid;
 
+use super::context::{Diagnosis, Inquiry};
 use super::job_queues::JobProblems;
-use super::surroundings::{Around, Inquiry};
+use super::orphans::orphans;
 use crate::{Caller, Frontend, Metadata, WireError};
 
 /// If the store refuses to count all errors at once, it counts them for this many workflow types and activities.
@@ -43,6 +42,7 @@ pub enum ProblemKind {
     Stuck,
     Failed,
     TimedOut,
+    /// Recurring work of all kinds.
     Schedules,
     JobQueues,
     /// Open runs that do not progress, and what holds runs back. Alerts are stored with the name that earlier versions know.
@@ -63,7 +63,7 @@ pub struct Problems {
 
 #[derive(Debug)]
 pub struct Listed {
-    /// Empty if the problem is about a schedule, or about many types.
+    /// Empty if the problem is about a queue, or about many types. Recurring work has its state and its kind here.
     pub workflow_type: String,
     pub problem: Problem,
 }
@@ -85,52 +85,61 @@ impl ProblemKind {
         Self::FailedFunctions,
     ];
 
-    /// Searches without a caller. `max` and `schedules` are as for `Around::search`.
+    /// Searches without a caller. `max` is as for `Diagnosis::search`.
     ///
     /// # Errors
     /// Errors of the store.
-    pub async fn search(
+    pub fn search<'a>(
         self,
-        frontend: &Arc<Frontend>,
-        namespace: &Arc<Namespace>,
+        frontend: &'a Arc<Frontend>,
+        namespace: &'a Arc<Namespace>,
         max: usize,
-        schedules: &BTreeSet<String>,
-    ) -> Result<Problems, WireError> {
-        let metadata = &Metadata::of(Caller::Program);
-        let around =
-            Around { frontend, namespace, metadata, inquiry: &Inquiry::new(frontend, false) };
-        // A fault of the server has its own alert, and would hide what else is wrong with a schedule.
-        around.search(self, &around.sound_server(), max, schedules).await
+    ) -> BoxFuture<'a, Result<Problems, WireError>> {
+        Box::pin(async move {
+            let metadata = &Metadata::of(Caller::Program);
+            let diagnosis = Diagnosis {
+                frontend,
+                namespace,
+                metadata,
+                inquiry: &Inquiry::new(frontend, false),
+            };
+            // A fault of the server has its own alert, and would hide what else is wrong.
+            diagnosis.search(self, &diagnosis.sound_server(), max).await
+        })
     }
 }
 
 /// Task queues without a worker and job queues whose jobs keep workflows waiting, and how many workflows wait there in total.
-pub async fn unserved_problems(
-    node: &Node,
-    survey: &Survey,
+pub fn unserved_problems<'a>(
+    frontend: &'a Arc<Frontend>,
+    survey: &'a Survey,
     namespace: Uuid,
     now: Timestamp,
-) -> (Vec<Problem>, i64) {
-    let counted = node.unserved().count(survey, namespace).await;
-    // The workers of a queue may have come in the meantime.
-    let queues = counted.queues.iter().filter(|(_, counts)| *counts != (0, 0));
-    let queues =
-        queues.map(|(queue, counts)| problem::unserved(queue, *counts, node::LISTED_MAX, now));
-    let lost = counted.lost.iter().filter_map(|(queue, lost)| match job_queue(queue) {
-        Some(queue) => problem::waiting_for_jobs(queue, lost),
-        None => problem::lost(queue, lost),
-    });
-    let mut problems: Vec<_> = queues.chain(lost).collect();
-    problems.sort_by_key(|problem| std::cmp::Reverse(problem.count));
-    (problems, i64::try_from(counted.workflows).unwrap_or(i64::MAX))
+) -> BoxFuture<'a, (Vec<Problem>, i64)> {
+    Box::pin(async move {
+        let counted = frontend.unserved(namespace).count(survey).await;
+        // The workers of a queue may have come in the meantime.
+        let queues = counted.queues.iter().filter(|(_, counts)| *counts != (0, 0));
+        let queues =
+            queues.map(|(queue, counts)| problem::unserved(queue, *counts, node::LISTED_MAX, now));
+        let lost = counted.lost.iter().filter_map(|(queue, lost)| match job_queue(queue) {
+            Some(queue) => problem::waiting_for_jobs(queue, lost),
+            None => problem::lost(queue, lost),
+        });
+        let mut problems: Vec<_> = queues.chain(lost).collect();
+        problems.sort_by_key(|problem| std::cmp::Reverse(problem.count));
+        (problems, i64::try_from(counted.workflows).unwrap_or(i64::MAX))
+    })
 }
 
 fn attribute(name: &str) -> Column {
     Column::Attribute(name.into(), SearchAttributeType::Keyword)
 }
 
-/// Workflows that have ended with this status, because of a problem.
-fn ended(status: WorkflowExecutionStatus) -> Filter {
+/// Runs that have ended with this status, because of a problem. Those of recurring work are reported until it succeeds, and not as
+/// new errors, unless they are `orphans`.
+fn ended(status: WorkflowExecutionStatus, orphans: Option<Filter>) -> Filter {
+    let single = Filter::IsNull(Column::Attribute(CRON.into(), SearchAttributeType::Bool));
     let name = match status {
         WorkflowExecutionStatus::TimedOut => "TimedOut",
         _ => "Failed",
@@ -139,6 +148,10 @@ fn ended(status: WorkflowExecutionStatus) -> Filter {
         Filter::Not(Box::new(open())),
         status_is(status),
         text_is(attribute(PROBLEM), name.to_owned()),
+        match orphans {
+            Some(orphans) => Filter::Or(vec![single, orphans]),
+            None => single,
+        },
     ])
 }
 
@@ -194,7 +207,7 @@ fn by_form(groups: Vec<Counted>) -> Vec<Counted> {
     let (mut joined, mut places) = (Vec::<Counted>::new(), BTreeMap::new());
     for mut counted in groups {
         let Group { workflow_type, problem, activity, error, count, .. } = counted.group.clone();
-        let form = prose::updated_fingerprint(&error);
+        let form = text::updated_fingerprint(&error);
         let place =
             *places.entry((workflow_type, problem, activity, form.clone())).or_insert(joined.len());
         if place == joined.len() {
@@ -227,22 +240,25 @@ fn take_turns(groups: Vec<Counted>) -> Vec<Counted> {
     groups.into_iter().map(|(_, counted)| counted).collect()
 }
 
-impl Around<'_> {
-    /// The problems of one kind. `max` limits the work: so many groups of stuck workflows get an example, the search for
-    /// failures ends when it has found more, and so many schedules are examined besides those in `schedules`.
+impl Diagnosis<'_> {
+    /// The problems of one kind. `max` limits the work: this many groups of stuck workflows get an example, and the search for
+    /// failures ends when it has found more. It does not apply to recurring work.
     pub(crate) async fn search(
         self,
         kind: ProblemKind,
-        server: &Surroundings,
+        server: &ExplainContext,
         max: usize,
-        schedules: &BTreeSet<String>,
     ) -> Result<Problems, WireError> {
-        let new_failures = |status| self.new_failures(status, ended(status), server.now, max, kind);
+        let new_failures = |status: WorkflowExecutionStatus| async move {
+            let recent = closed_recently(status, server.now);
+            let orphans = orphans(&*self.frontend.node.store, self.namespace.id, recent).await?;
+            self.new_failures(status, ended(status, orphans), server.now, max, kind).await
+        };
         match kind {
             ProblemKind::Stuck => self.stuck(server, max).await,
             ProblemKind::Failed => new_failures(WorkflowExecutionStatus::Failed).await,
             ProblemKind::TimedOut => new_failures(WorkflowExecutionStatus::TimedOut).await,
-            ProblemKind::Schedules => self.schedules(server, max, schedules).await,
+            ProblemKind::Schedules => self.recurring_problems(server.now).await,
             ProblemKind::StuckFunctions => {
                 let (apps, mut found) =
                     (self.unreachable_apps(max).await?, self.function_problems(server, max).await?);
@@ -251,7 +267,7 @@ impl Around<'_> {
             }
             ProblemKind::FailedFunctions => {
                 let status = WorkflowExecutionStatus::Failed;
-                let ended = Filter::And(vec![kind_is(Kind::FunctionRun), ended(status)]);
+                let ended = Filter::And(vec![kind_is(Kind::FunctionRun), ended(status, None)]);
                 let mut found = self.new_failures(status, ended, server.now, max, kind).await?;
                 for Listed { workflow_type, problem } in &mut found.listed {
                     // The problems for too many errors speak of workflows.
@@ -274,7 +290,7 @@ impl Around<'_> {
         }
     }
 
-    async fn stuck(self, server: &Surroundings, max: usize) -> Result<Problems, WireError> {
+    async fn stuck(self, server: &ExplainContext, max: usize) -> Result<Problems, WireError> {
         let (groups, mut problems) = self.groups(stuck()).await?;
         for (index, counted) in groups.iter().enumerate() {
             let mut oldest = None;
@@ -344,7 +360,7 @@ impl Around<'_> {
         Ok(problems)
     }
 
-    /// Workflows with the same error, in the order of [`take_turns`]. If the store refuses so many groups, the workflows with the
+    /// Workflows with the same error, in the order of [`take_turns`]. If the store refuses this many groups, the workflows with the
     /// most different errors come as coarser problems instead, so that they do not hide the others.
     pub(super) async fn groups(
         self,
@@ -375,7 +391,7 @@ impl Around<'_> {
         Ok((take_turns(by_form(groups)), problems))
     }
 
-    /// The largest groups first. `None` if the store refuses so many.
+    /// The largest groups first. `None` if the store refuses this many.
     async fn count_by(
         self,
         filter: &Filter,
@@ -390,38 +406,6 @@ impl Around<'_> {
                 .map(|(values, count)| Counted::new(columns, values, count))
                 .collect()
         }))
-    }
-
-    /// Schedules that do not do what they should, among the first ones and those in `also`.
-    async fn schedules(
-        self,
-        server: &Surroundings,
-        max: usize,
-        also: &BTreeSet<String>,
-    ) -> Result<Problems, WireError> {
-        let filter = visibility::schedules("", self.namespace)?.filter;
-        let store = &self.frontend.node.store;
-        let page = store.list(self.namespace.id, &filter, &[], None, max).await?;
-        let mut ids: BTreeSet<_> = also.iter().map(String::as_str).collect();
-        for (key, _) in &page.rows {
-            ids.insert(key.id.strip_prefix(WORKFLOW_ID_PREFIX).unwrap_or(&key.id));
-        }
-        let mut problems = Problems { is_complete: true, ..Problems::default() };
-        let ids = Vec::from_iter(ids);
-        let explained = self.explain_schedules(&ids, server).await;
-        for (id, why) in ids.into_iter().zip(explained) {
-            match why {
-                Ok(why) => {
-                    let listed = |problem| Listed { workflow_type: String::new(), problem };
-                    problems.listed.extend(problem::schedule(id, &why).map(listed));
-                }
-                // It was deleted in the meantime.
-                Err(error) if error.code == Code::NotFound => {}
-                // One schedule that cannot be read must not hide the others.
-                Err(_) => problems.is_complete = false,
-            }
-        }
-        Ok(problems)
     }
 
     /// The first workflow by a time, and this time.

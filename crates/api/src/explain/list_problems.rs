@@ -1,17 +1,16 @@
 //! ListProblems: the worst of what [`crate::diagnosis::problem_search`] finds.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use access::Credential;
-use engine::explain::{Surroundings, problem};
+use engine::explain::{ExplainContext, problem, recurring};
 use node::visibility::{open, stuck};
 use proto::steadfast::api::v1::{Level, ListProblemsRequest, ListProblemsResponse, Problem};
 use store::Filter;
 
+use crate::diagnosis::context::{Diagnosis, Inquiry};
 use crate::diagnosis::functions::function_counts;
 use crate::diagnosis::problem_search::{ProblemKind, unserved_problems};
-use crate::diagnosis::surroundings::{Around, Inquiry};
 use crate::{Call, Caller, Metadata, WireError};
 
 /// How many problems of each kind are listed. One more says that there are others.
@@ -20,7 +19,7 @@ const LISTED_MAX: usize = 10;
 const QUEUES_MAX: usize = 100;
 /// How many problems of open function runs are listed.
 const FUNCTIONS_MAX: usize = 30;
-/// How many schedules are explained.
+/// How many pieces of recurring work are listed. One more row counts the others.
 const SCHEDULES_MAX: usize = 50;
 
 pub(crate) async fn handle(
@@ -33,14 +32,14 @@ pub(crate) async fn handle(
         let principal = frontend.access.principal(&Credential::NONE);
         let metadata = Metadata { principal, ..Metadata::of(Caller::Program) };
         let inquiry = &Inquiry::new(&frontend, true);
-        let around =
-            Around { frontend: &frontend, namespace: &namespace, metadata: &metadata, inquiry };
-        around.problems().await
+        let diagnosis =
+            Diagnosis { frontend: &frontend, namespace: &namespace, metadata: &metadata, inquiry };
+        diagnosis.problems().await
     };
     latest.get(id, request.accept_old, answer).await
 }
 
-impl Around<'_> {
+impl Diagnosis<'_> {
     async fn problems(self) -> Result<ListProblemsResponse, WireError> {
         let server = self.server().await;
         let mut problems: Vec<Problem> =
@@ -52,18 +51,18 @@ impl Around<'_> {
             search(ProblemKind::Failed, LISTED_MAX),
             search(ProblemKind::TimedOut, LISTED_MAX),
         );
-        let (unserved, waiting_count) = unserved_problems(
-            &self.frontend.node,
-            &self.inquiry.survey,
-            self.namespace.id,
-            server.now,
-        )
-        .await;
+        let (unserved, waiting_count) =
+            unserved_problems(self.frontend, &self.inquiry.survey, self.namespace.id, server.now)
+                .await;
         let unserved = unserved.into_iter().take(QUEUES_MAX);
         let (unserved, behind_jobs): (Vec<_>, Vec<_>) =
             unserved.partition(|it| it.job_queue.is_empty());
         let schedules = search(ProblemKind::Schedules, SCHEDULES_MAX).await;
-        let job_queues = self.job_queues_with(behind_jobs, server).await;
+        let mut job_queues = self.job_queues_with(behind_jobs, server).await;
+        if let (Ok(of_queues), Ok(schedules)) = (&mut job_queues, &schedules) {
+            // Both searches find a scheduler that has stopped and is overdue.
+            of_queues.retain(|row| schedules.iter().all(|it| it.recurring != row.recurring));
+        }
         let stuck_functions = search(ProblemKind::StuckFunctions, FUNCTIONS_MAX).await;
         let functions = search(ProblemKind::FailedFunctions, LISTED_MAX).await;
         let mut failure = None;
@@ -94,12 +93,12 @@ impl Around<'_> {
         let (running_function_count, stuck_function_count) =
             function_counts(&self.frontend.node, self.namespace.id).await?;
         let running_count = self.count(open()).await?;
-        let stuck_count =
-            match self.frontend.node.unserved().stuck(self.namespace.id).await.for_count() {
-                Ok(stuck) => self.count(stuck).await?,
-                // Very many wait. Then it hardly matters that some of them also fail.
-                Err(_) => (self.count(stuck()).await? + waiting_count).min(running_count),
-            };
+        let stuck_count = match self.frontend.unserved(self.namespace.id).stuck().await.for_count()
+        {
+            Ok(stuck) => self.count(stuck).await?,
+            // Very many wait. Then it hardly matters that some of them also fail.
+            Err(_) => (self.count(stuck()).await? + waiting_count).min(running_count),
+        };
         let search_time = Some(server.now.to_proto());
         Ok(ListProblemsResponse {
             problems,
@@ -115,13 +114,16 @@ impl Around<'_> {
     async fn worst(
         self,
         kind: ProblemKind,
-        server: &Surroundings,
+        server: &ExplainContext,
         max: usize,
     ) -> Result<Vec<Problem>, WireError> {
-        let found = self.search(kind, server, max, &BTreeSet::new()).await?;
+        let found = self.search(kind, server, max).await?;
         let mut listed: Vec<_> = found.listed.into_iter().map(|it| it.problem).collect();
         listed.sort_by_key(|problem| Reverse(problem.level));
-        let more = listed.get(max).map(problem::more);
+        let more = match kind {
+            ProblemKind::Schedules => listed.get(max..).and_then(recurring::more),
+            _ => listed.get(max).map(problem::more),
+        };
         listed.truncate(max);
         listed.sort_by_key(|problem| Reverse((problem.level, problem.count)));
         listed.extend(more);
@@ -132,7 +134,7 @@ impl Around<'_> {
     async fn job_queues_with(
         self,
         behind_jobs: Vec<Problem>,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Result<Vec<Problem>, WireError> {
         let mut problems = self.worst(ProblemKind::JobQueues, server, QUEUES_MAX).await?;
         for waiting in behind_jobs {

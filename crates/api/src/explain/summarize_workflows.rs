@@ -2,7 +2,7 @@ use proto::steadfast::api::v1::{
     SummarizeWorkflowsRequest, SummarizeWorkflowsResponse, WorkflowSummary,
 };
 
-use crate::diagnosis::surroundings::{Around, Inquiry};
+use crate::diagnosis::context::{Diagnosis, Inquiry};
 use crate::{Call, WireError, validate};
 
 const EXECUTIONS_MAX: usize = 200;
@@ -15,8 +15,8 @@ pub(crate) async fn handle(
         return Err(WireError::invalid(text));
     }
     let inquiry = &Inquiry::new(&frontend, false);
-    let around =
-        Around { frontend: &frontend, namespace: &namespace, metadata: &metadata, inquiry };
+    let diagnosis =
+        Diagnosis { frontend: &frontend, namespace: &namespace, metadata: &metadata, inquiry };
     let (mut places, mut workflows) = (Vec::new(), Vec::new());
     for (place, execution) in request.executions.iter().enumerate() {
         if let Ok(run_id) = validate::run_id(&execution.run_id, "") {
@@ -24,7 +24,7 @@ pub(crate) async fn handle(
             workflows.push((execution.workflow_id.as_str(), run_id));
         }
     }
-    let found = around.summaries(&workflows, &around.server().await).await;
+    let found = diagnosis.summaries(&workflows, &diagnosis.server().await).await;
     let mut summaries = vec![WorkflowSummary::default(); request.executions.len()];
     places.into_iter().zip(found).for_each(|(place, summary)| summaries[place] = summary);
     Ok(SummarizeWorkflowsResponse { summaries })

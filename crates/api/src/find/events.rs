@@ -6,7 +6,7 @@ use engine::execution::Kind;
 use engine::values::time::Timestamp;
 use proto::steadfast::api::v1::{FoundWork, WorkKind};
 
-use super::{FOUND_MAX, Haul, Search};
+use super::{FOUND_MAX, Results, Search};
 use crate::WireError;
 
 const BUS: (Kind, &str) = (Kind::EventBus, BUS_ID);
@@ -43,25 +43,25 @@ async fn names(search: &Search<'_>) -> Result<Vec<(String, i64)>, WireError> {
 pub(super) async fn go_on(
     search: &Search<'_>,
     position: &mut Option<i64>,
-) -> Result<Haul, WireError> {
-    let (shards, needle, mut haul) = (&search.node.shards, &search.needle, Haul::default());
+) -> Result<Results, WireError> {
+    let (shards, needle, mut results) = (&search.node.shards, &search.needle, Results::default());
     while let Some(before) = *position {
         let step = shards.look_up(search.namespace, BUS, |found| {
             lookup::search(needle, before, FOUND_MAX, found)
         });
         let mut step = step.await?;
         *position = step.reached.filter(|_| !step.is_complete);
-        step.names.retain(|(name, _)| haul.found.iter().all(|work| work.id != *name));
-        haul.add(
+        step.names.retain(|(name, _)| results.found.iter().all(|work| work.id != *name));
+        results.add(
             shown(search, step.events, step.names),
             step.examined,
             step.reached.map(Timestamp),
         );
-        if search.is_over(&haul) {
+        if search.is_over(&results) {
             break;
         }
     }
-    Ok(haul)
+    Ok(results)
 }
 
 /// The time of a name is that of its latest event.

@@ -14,7 +14,7 @@ use store::{Column, ExecutionKey, Filter, IdSearch, Row, Value};
 use uuid::Uuid;
 
 use super::position::InIndex;
-use super::{FOUND_MAX, Haul, Search, word};
+use super::{FOUND_MAX, Results, Search, word};
 use crate::WireError;
 
 const KINDS: [(WorkKind, Kind); 4] = [
@@ -79,12 +79,12 @@ fn may_be_in_ulid(text: &str) -> bool {
     text.len() <= 26 && text.bytes().all(is_digit)
 }
 
-pub(super) async fn go_on(search: &Search<'_>, at: &mut InIndex) -> Result<Haul, WireError> {
+pub(super) async fn go_on(search: &Search<'_>, at: &mut InIndex) -> Result<Results, WireError> {
     let known = KINDS.into_iter().find(|(kind, _)| i32::from(*kind) == at.kind);
     let (_, kind) = known.ok_or_else(WireError::invalid_page_token)?;
     let may_be_run_id = search.text.len() >= RUN_ID_PART_MIN
         && search.text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
-    let mut haul = Haul::default();
+    let mut results = Results::default();
     loop {
         let step = IdSearch {
             namespace: search.namespace.id,
@@ -94,14 +94,14 @@ pub(super) async fn go_on(search: &Search<'_>, at: &mut InIndex) -> Result<Haul,
             in_run_ids: may_be_run_id && matches!(kind, Kind::Workflow | Kind::Activity),
             after: at.after.take(),
             examined_max: STEP,
-            found_max: FOUND_MAX - haul.found.len(),
+            found_max: FOUND_MAX - results.found.len(),
         };
         let searched = search.node.store.search_ids(step).await?;
         let found = searched.rows.iter().filter_map(|(key, row)| shown(search, key, row));
-        haul.add(found, searched.examined, searched.reached.map(Timestamp));
+        results.add(found, searched.examined, searched.reached.map(Timestamp));
         (at.is_at_end, at.after) = (searched.next.is_none(), searched.next);
-        if at.is_at_end || search.is_over(&haul) {
-            return Ok(haul);
+        if at.is_at_end || search.is_over(&results) {
+            return Ok(results);
         }
     }
 }

@@ -14,14 +14,14 @@ use futures_util::future::try_join_all;
 use proto::steadfast::api::v1::{FoundWork, WorkKind};
 
 use super::position::{InQueue, InQueues};
-use super::{FOUND_MAX, Haul, Search, word};
+use super::{FOUND_MAX, Results, Search, word};
 use crate::WireError;
 
 /// How many sets or queues are read at the same time, and how many large queues take turns.
 const AT_A_TIME: usize = 16;
-/// Queues are begun together until they have so many jobs.
+/// Queues are begun together until they have this many jobs.
 const STEP: u64 = 2000;
-/// A number is the id of a job in most queues. So many of them are looked up, and a search finds the others.
+/// A number is the id of a job in most queues. This many of them are looked up, and a search finds the others.
 const PLACES_MAX: usize = 50;
 
 pub(super) async fn look_up(search: &Search<'_>) -> Result<Vec<FoundWork>, WireError> {
@@ -84,23 +84,23 @@ pub(super) async fn go_on(
     search: &Search<'_>,
     kind: WorkKind,
     position: &mut Option<InQueues>,
-) -> Result<Haul, WireError> {
-    let mut haul = Haul::default();
-    let Some(mut at) = position.take() else { return Ok(haul) };
+) -> Result<Results, WireError> {
+    let mut results = Results::default();
+    let Some(mut at) = position.take() else { return Ok(results) };
     loop {
         let turn = next_turn(search, kind, &mut at);
         let steps = try_join_all(turn.iter().map(|queue| step(search, kind, queue))).await?;
         for (queue, (found, cursor)) in turn.into_iter().zip(steps) {
-            haul.add(found.found, found.examined, found.reached);
+            results.add(found.found, found.examined, found.reached);
             at.open.extend(cursor.is_some().then_some(InQueue { cursor, ..queue }));
         }
         let is_left = |queue: &Queue| queue.name > at.last && size(search, queue, kind) > 0;
         if at.open.is_empty() && !search.queues.iter().rev().any(is_left) {
-            return Ok(haul);
+            return Ok(results);
         }
-        if search.is_over(&haul) {
+        if search.is_over(&results) {
             *position = Some(at);
-            return Ok(haul);
+            return Ok(results);
         }
     }
 }
@@ -128,7 +128,7 @@ async fn step(
     search: &Search<'_>,
     kind: WorkKind,
     at: &InQueue,
-) -> Result<(Haul, Option<String>), WireError> {
+) -> Result<(Results, Option<String>), WireError> {
     let cursor = at.cursor.clone();
     let kind = match kind {
         WorkKind::Job => operation::Kind::Search(api::Search {
@@ -144,9 +144,9 @@ async fn step(
             ..ListSchedulers::default()
         }),
     };
-    let (mut haul, cursor) = read(search, &at.name, kind).await?;
-    haul.found.retain(|work| search.needle.is_in(&work.id));
-    Ok((haul, cursor))
+    let (mut results, cursor) = read(search, &at.name, kind).await?;
+    results.found.retain(|work| search.needle.is_in(&work.id));
+    Ok((results, cursor))
 }
 
 /// The jobs or schedulers that an operation returns, and its cursor.
@@ -154,9 +154,9 @@ async fn read(
     search: &Search<'_>,
     queue: &str,
     kind: operation::Kind,
-) -> Result<(Haul, Option<String>), WireError> {
+) -> Result<(Results, Option<String>), WireError> {
     let operation = Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() };
-    let (node, mut haul) = (search.node, Haul::default());
+    let (node, mut results) = (search.node, Results::default());
     let outcome = node
         .shards
         .read_jobs(search.namespace, set_of(queue), &operation, node.clock.now())
@@ -165,7 +165,7 @@ async fn read(
         Some(outcome::Kind::Jobs(page)) => {
             let (examined, reached) =
                 (page.examined() as usize, page.reached_at.map(Timestamp::from_millis));
-            haul.add(
+            results.add(
                 page.jobs.into_iter().map(|job| shown_job(search, queue, job)),
                 examined,
                 reached,
@@ -174,7 +174,7 @@ async fn read(
         }
         Some(outcome::Kind::Schedulers(page)) => {
             let examined = page.schedulers.len();
-            haul.add(
+            results.add(
                 page.schedulers.into_iter().map(|it| shown_scheduler(search, queue, it)),
                 examined,
                 None,
@@ -187,7 +187,7 @@ async fn read(
             None
         }
     };
-    Ok((haul, cursor))
+    Ok((results, cursor))
 }
 
 fn shown_job(search: &Search<'_>, queue: &str, job: Job) -> FoundWork {

@@ -16,20 +16,20 @@ mod position;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::page_token::PageTokens;
 use engine::Namespace;
 use engine::events::functions::id_bits;
 use engine::jobs::api::Queue;
 use engine::values::time::Timestamp;
 use futures_util::future::try_join_all;
 use node::Node;
-use prose::search::Needle;
 use prost::Message as _;
 use proto::Request as _;
 use proto::steadfast::api::v1::{
     FindWorkRequest, FindWorkResponse, FoundWork, SearchProgress, WorkKind,
 };
+use rpc::page_token::PageTokens;
 use store::PART_BYTES_MAX;
+use text::search::Needle;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -38,7 +38,7 @@ use crate::{Call, WireError};
 
 /// After this time, no source begins another step. A page that shows the answer must take less than 200 ms.
 const BUDGET: Duration = Duration::from_millis(if cfg!(debug_assertions) { 500 } else { 70 });
-/// A source stops for this call when it has found so many.
+/// A source stops for this call when it has found this many.
 const FOUND_MAX: usize = 20;
 /// No id is longer.
 const TEXT_MAX: usize = 10_000;
@@ -62,13 +62,13 @@ struct Search<'s> {
 
 /// What a source has found in this call.
 #[derive(Default)]
-struct Haul {
+struct Results {
     found: Vec<FoundWork>,
     examined: usize,
     reached: Option<Timestamp>,
 }
 
-impl Haul {
+impl Results {
     fn add(
         &mut self,
         found: impl IntoIterator<Item = FoundWork>,
@@ -95,19 +95,19 @@ pub(crate) async fn handle(
         None => tokio::try_join!(search.begin(), search.look_up())?,
     };
     found.retain(|work| position.is_new(work, true));
-    let haul = search.go_on(&mut position).await?;
+    let results = search.go_on(&mut position).await?;
     let is_name = |work: &FoundWork| work.kind() == WorkKind::EventName;
-    found.extend(haul.found.into_iter().filter(|work| position.is_new(work, is_name(work))));
+    found.extend(results.found.into_iter().filter(|work| position.is_new(work, is_name(work))));
     found.retain(|work| search.wants(work.kind()) && (work.is_exact || !request.is_exact));
     let newest = |work: &FoundWork| work.create_time.as_ref().map(Timestamp::from_proto);
     found.sort_by_key(|work| {
         std::cmp::Reverse((work.is_exact, search.is_whole(&work.id), newest(work)))
     });
     let progress = SearchProgress {
-        examined: i64::try_from(haul.examined).unwrap_or(i64::MAX),
+        examined: i64::try_from(results.examined).unwrap_or(i64::MAX),
         // The bus does not count its events.
         total: if position.has_seen_events { 0 } else { position.total },
-        reached_time: haul.reached.map(Timestamp::to_proto),
+        reached_time: results.reached.map(Timestamp::to_proto),
     };
     let next = (!position.is_at_end()).then(|| tokens.token(&position.encode_to_vec()));
     Ok(FindWorkResponse {
@@ -177,8 +177,8 @@ impl<'s> Search<'s> {
     }
 
     /// Whether a source must wait for the next call.
-    fn is_over(&self, haul: &Haul) -> bool {
-        haul.found.len() >= FOUND_MAX || Instant::now() >= self.until
+    fn is_over(&self, results: &Results) -> bool {
+        results.found.len() >= FOUND_MAX || Instant::now() >= self.until
     }
 
     /// A result with what all kinds have.
@@ -221,7 +221,7 @@ impl<'s> Search<'s> {
     }
 
     /// Reads all sources side by side. Each makes at least one step, so every call gets further.
-    async fn go_on(&self, position: &mut Position) -> Result<Haul, WireError> {
+    async fn go_on(&self, position: &mut Position) -> Result<Results, WireError> {
         let (of_index, jobs, schedulers, events) = tokio::try_join!(
             try_join_all(position.executions.iter_mut().map(|at| executions::go_on(self, at))),
             jobs::go_on(self, WorkKind::Job, &mut position.jobs),
@@ -230,9 +230,9 @@ impl<'s> Search<'s> {
         )?;
         position.executions.retain(|at| !at.is_at_end);
         position.has_seen_events |= events.examined > 0;
-        let mut all = Haul::default();
-        for haul in of_index.into_iter().chain([jobs, schedulers, events]) {
-            all.add(haul.found, haul.examined, haul.reached);
+        let mut all = Results::default();
+        for results in of_index.into_iter().chain([jobs, schedulers, events]) {
+            all.add(results.found, results.examined, results.reached);
         }
         Ok(all)
     }

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use prost::Message;
 use proto::steadfast::api::v1::FoundWork;
 
-/// So many results are remembered. Further ones may come twice.
+/// This many results are remembered. Further ones may come twice.
 const GIVEN_MAX: usize = 100;
 
 /// A source without a position has been read to its end.

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use base::offload;
 use engine::Namespace;
-use engine::events::event_bus::{Request, read};
+use engine::events::event_bus::{Request, cron_list, read};
 use engine::events::functions::read_functions;
 use engine::execution::Kind;
+use futures_util::future::BoxFuture;
 use net::web_client::web_address;
 use node::Node;
 use node::outbound::functions::{self, Registered, may_have_credentials};
+use node::peers::RECURRING_LEVEL;
 use node::visibility::{count_groups, kind_is, text_is};
 use prost::Message as _;
 use proto::Request as _;
@@ -53,6 +55,9 @@ pub(crate) async fn register(
         })?;
     }
     let (node, name) = (&frontend.node, registered.app.name.clone());
+    if registered.functions.iter().any(|function| function.needs_new_nodes()) {
+        node.check_level(RECURRING_LEVEL, "extended cron expressions")?;
+    }
     let held_back = BTreeMap::from_iter(node.shards.read_bus(&namespace, read::held_back).await?);
     let has_line = |id: &String| held_back.get(id).is_some_and(|counts| counts.waiting > 0);
     let for_bus = registered.functions.iter().filter(|it| it.has_crons() || has_line(&it.id));
@@ -61,10 +66,25 @@ pub(crate) async fn register(
         node.functions.apps.register(namespace.id, registered, node.clock.now()).await?;
     node.functions.outages.end_all(namespace.id, &name);
     // Also without a change: the last registration may have failed here.
-    if !for_bus.is_empty() {
-        ask_bus(&frontend, &namespace, Request::Registered(for_bus)).await?;
-    }
+    tell_bus(&frontend, &namespace, for_bus).await?;
     Ok(own::RegisterAppResponse { has_changed })
+}
+
+/// Lets the bus follow the catalog: for these functions, and for those that have lost their crons.
+async fn tell_bus(
+    frontend: &Frontend,
+    namespace: &Arc<Namespace>,
+    mut ids: Vec<String>,
+) -> Result<(), WireError> {
+    let node = &frontend.node;
+    let catalog = node.functions.apps.catalogs.of(namespace.id);
+    ids.extend(
+        node.shards.read_bus(namespace, |found| cron_list::left_over(&catalog, found)).await?,
+    );
+    if !ids.is_empty() {
+        ask_bus(frontend, namespace, Request::Registered(ids)).await?;
+    }
+    Ok(())
 }
 
 pub(crate) async fn sync(
@@ -78,7 +98,7 @@ pub(crate) async fn sync(
     if let Some(app) =
         functions::sync(&frontend.node.functions.web, &request.url, keys, needs_signature)
             .await
-            .map_err(WireError::failed_precondition)?
+            .map_err(|error| WireError::failed_precondition(error.to_string()))?
     {
         let register = own::RegisterAppRequest { namespace: request.namespace, app: Some(app) };
         let message = register.encode_to_vec().into();
@@ -90,32 +110,40 @@ pub(crate) async fn sync(
 }
 
 /// Syncs an app into the namespace `default` again and again, so that the server follows its code.
-pub async fn keep_in_sync(frontend: Arc<Frontend>, url: String) {
-    let request = own::SyncAppRequest { namespace: "default".to_owned(), url };
-    let mut last_failure = None;
-    loop {
-        let failure = frontend
-            .invoke_own(own::SyncAppRequest::METHOD, request.encode_to_vec().into())
-            .await
-            .err()
-            .map(|error| error.message);
-        if let Some(why) = failure.as_ref().filter(|_| failure != last_failure) {
-            let url = without_credentials(&request.url);
-            tracing::warn!(url, why, "an app of --app-url is not in sync; the server tries again");
+pub fn keep_in_sync(frontend: Arc<Frontend>, url: String) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let request = own::SyncAppRequest { namespace: "default".to_owned(), url };
+        let mut last_failure = None;
+        loop {
+            let failure = frontend
+                .invoke_own(own::SyncAppRequest::METHOD, request.encode_to_vec().into())
+                .await
+                .err()
+                .map(|error| error.message);
+            if let Some(why) = failure.as_ref().filter(|_| failure != last_failure) {
+                let url = without_credentials(&request.url);
+                tracing::warn!(
+                    url,
+                    why,
+                    "an app of --app-url is not in sync; the server tries again"
+                );
+            }
+            // An app that is starting should not have to wait long.
+            sleep(if failure.is_some() { SYNC_EVERY / 5 } else { SYNC_EVERY }).await;
+            last_failure = failure;
         }
-        // An app that is starting should not have to wait long.
-        sleep(if failure.is_some() { SYNC_EVERY / 5 } else { SYNC_EVERY }).await;
-        last_failure = failure;
-    }
+    })
 }
 
 pub(crate) async fn delete(
     Call { frontend, request, namespace, .. }: Call<own::DeleteAppRequest>,
 ) -> Result<own::DeleteAppResponse, WireError> {
-    match frontend.node.functions.apps.delete(namespace.id, &request.name).await? {
-        true => Ok(own::DeleteAppResponse {}),
-        false => Err(WireError::not_found("There is no such app.")),
+    if !frontend.node.functions.apps.delete(namespace.id, &request.name).await? {
+        return Err(WireError::not_found("There is no such app."));
     }
+    // A bus on another node removes the rows at the next due time, or with the next registration.
+    let _ = tell_bus(&frontend, &namespace, Vec::new()).await;
+    Ok(own::DeleteAppResponse {})
 }
 
 /// The user and the query of a URL may be credentials.

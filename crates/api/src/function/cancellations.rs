@@ -11,7 +11,8 @@ pub(crate) async fn create(
     Call { frontend, request, namespace, .. }: Call<own::CreateCancellationRequest>,
 ) -> Result<own::CreateCancellationResponse, WireError> {
     let asked = request.cancellation.unwrap_or_default();
-    Expression::optional(&asked.condition, Variables::Event).map_err(WireError::invalid)?;
+    Expression::optional(&asked.condition, Variables::Event)
+        .map_err(|error| WireError::invalid(error.to_string()))?;
     check_registered(&frontend, &namespace, &asked.function_id).await?;
     Ok(own::CreateCancellationResponse {
         cancellation: ask_bus(&frontend, &namespace, Request::Cancel(asked)).await?.cancellation,

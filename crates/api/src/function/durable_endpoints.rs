@@ -29,7 +29,7 @@ pub(crate) async fn start(
     } = request;
     check_signing_key(&frontend, &namespace, &signing_key)?;
     let read = offload::JSON.run(json.len(), move || EndpointStart::read(id, &json, signing_key));
-    let start = read.await.map_err(WireError::invalid)?;
+    let start = read.await.map_err(|error| WireError::invalid(error.to_string()))?;
     web_address(start.url())
         .map_err(|why| WireError::invalid(format!("The address of the endpoint {why}.")))?;
     let (function_id, app) = (start.function_id().to_owned(), start.app().to_owned());
@@ -60,9 +60,10 @@ pub(crate) async fn poll(
 ) -> Result<own::PollEndpointRunResponse, WireError> {
     let (id, offset) = (Arc::<str>::from(request.function_run_id), request.stream_offset);
     let (shards, run_id) = (&frontend.node.shards, run_id(&id)?);
-    let look =
+    let extract =
         move |state: &Execution| Some((state.seq(), state.function_run()?.for_client(offset)?));
-    let seen = shards.read_execution(&namespace, Kind::FunctionRun, Arc::clone(&id), run_id, look);
+    let seen =
+        shards.read_execution(&namespace, Kind::FunctionRun, Arc::clone(&id), run_id, extract);
     let (seq, seen) =
         seen.await?.ok_or_else(|| WireError::not_found("The run is not of a durable endpoint."))?;
     if !seen.parts.is_empty() || seen.status() != FunctionRunStatus::Running {
@@ -70,6 +71,6 @@ pub(crate) async fn poll(
     }
     let when = if offset.is_some() { When::RecordsAfter(seq) } else { When::Closed };
     let (which, until) = ((Kind::FunctionRun, id, run_id), frontend.waits_until(&metadata));
-    let later = shards.read_execution_when(&namespace, which, when, until, look).await?;
+    let later = shards.read_execution_when(&namespace, which, when, until, extract).await?;
     Ok(later.flatten().map_or(seen, |(_, later)| later))
 }

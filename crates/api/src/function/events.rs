@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use base::offload;
-use base::page_token::page_size;
 use engine::Namespace;
 use engine::events::event_bus::search::Search;
 use engine::events::event_bus::{Request, read};
@@ -16,6 +15,7 @@ use engine::values::time::Timestamp;
 use node::visibility::kind_is;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
+use rpc::page_token::page_size;
 use store::{Column, Filter, VALUES_MAX, Value};
 use uuid::Uuid;
 
@@ -23,7 +23,7 @@ use super::{ask_bus, moment};
 use crate::{Call, Frontend, WireError};
 
 const PAGE_MAX: usize = 100;
-/// The answer to a sender names so many unknown fields.
+/// The answer to a sender names this many unknown fields.
 const UNKNOWN_NAMED: usize = 20;
 
 pub(crate) async fn send(
@@ -63,8 +63,8 @@ pub(crate) async fn list(
 ) -> Result<own::ListEventsResponse, WireError> {
     let read = |condition: &str| Expression::optional(condition, Variables::Event);
     let condition = read(&request.condition)
-        .or_else(|_| read(&prose::typed::plain_quotes(&request.condition)))
-        .map_err(WireError::invalid)?;
+        .or_else(|_| read(&text::typed::plain_quotes(&request.condition)))
+        .map_err(|error| WireError::invalid(error.to_string()))?;
     let after = moment(&frontend, "after", &request.after)?.unwrap_or(Timestamp::MIN);
     let before = moment(&frontend, "before", &request.before)?.unwrap_or(Timestamp(i64::MAX));
     let (count, now) = (page_size(request.page_size, PAGE_MAX), frontend.node.clock.read().wall());

@@ -35,14 +35,14 @@ pub(super) async fn read<T: Send + 'static>(
     frontend: &Frontend,
     namespace: &Arc<Namespace>,
     id: &str,
-    look: fn(&State) -> T,
+    extract: fn(&State) -> T,
 ) -> Result<T, WireError> {
     let seen = frontend.node.shards.read_execution(
         namespace,
         Kind::FunctionRun,
         id,
         run_id(id)?,
-        move |state| state.function_run().map(look),
+        move |state| state.function_run().map(extract),
     );
     seen.await?.ok_or_else(|| WireError::internal("the execution is of another kind"))
 }

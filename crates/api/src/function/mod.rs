@@ -23,8 +23,8 @@ use engine::events::event_bus::{Request, Response};
 use engine::values::time::Timestamp;
 use jiff::tz::TimeZone;
 use node::peers::EVENTS_LEVEL;
-use prost::Message as _;
 
+use super::own_call::call;
 use super::{Frontend, WireError};
 
 /// `name` is the principal of the key that signs the calls of an app, or empty.
@@ -52,15 +52,6 @@ async fn check_registered(
     }
 }
 
-/// Calls the server's own API, which finds the node of an execution.
-async fn call<R: proto::Request>(
-    frontend: &Arc<Frontend>,
-    request: R,
-) -> Result<R::Response, WireError> {
-    let reply = frontend.invoke_own(R::METHOD, request.encode_to_vec().into()).await?;
-    R::Response::decode(reply).map_err(WireError::internal)
-}
-
 /// A time as people type it into a field of a filter. `None` if the field is empty.
 fn moment(frontend: &Frontend, field: &str, text: &str) -> Result<Option<Timestamp>, WireError> {
     if text.trim().is_empty() {
@@ -68,7 +59,7 @@ fn moment(frontend: &Frontend, field: &str, text: &str) -> Result<Option<Timesta
     }
     let now =
         jiff::Timestamp::from_nanosecond(frontend.node.clock.now().0.into()).unwrap_or_default();
-    let moment = prose::typed::moment(text, now, &TimeZone::UTC)
+    let moment = text::typed::moment(text, now, &TimeZone::UTC)
         .map_err(|mistake| WireError::invalid(format!("{field}: {mistake}")))?;
     Ok(Some(Timestamp(moment.as_nanosecond().clamp(0, i64::MAX.into()) as i64)))
 }

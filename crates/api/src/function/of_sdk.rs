@@ -28,7 +28,7 @@ pub(crate) async fn checkpoint(
     let operations = offload::JSON
         .run(steps_json.len(), move || Operation::read_all(&steps_json))
         .await
-        .map_err(WireError::invalid)?;
+        .map_err(|error| WireError::invalid(error.to_string()))?;
     let known = check_known(&operations);
     let goes_on = known.is_ok() && operations.iter().all(|operation| operation.goes_on);
     let input = match is_inline {
@@ -66,7 +66,8 @@ pub(crate) async fn annotate(
     let size = request.encoded_len();
     let own::AnnotateFunctionRunRequest { function_run_id: id, metadata_json, spans, .. } = request;
     let read = offload::JSON.run(size, move || Annotations::read(&metadata_json, spans));
-    let input = Input::Annotate(Box::new(read.await.map_err(WireError::invalid)?));
+    let annotations = read.await.map_err(|error| WireError::invalid(error.to_string()))?;
+    let input = Input::Annotate(Box::new(annotations));
     frontend.node.shards.step(&namespace, &*id, run_id(&id)?, input).await?;
     Ok(own::AnnotateFunctionRunResponse {})
 }

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use engine::events::function_run::listed::{Listed, form_of};
 use engine::events::functions::event::data_of;
 use engine::values::time::Timestamp;
-use prose::search::Needle;
 use proto::steadfast::api::v1 as own;
 use serde_json::value::RawValue;
 use store::{ExecutionKey, Row};
+use text::search::Needle;
 
-/// To load a run costs as much as to read so many bytes of events.
+/// To load a run costs as much as to read this many bytes of events.
 const LOAD_BYTES: u64 = 64 << 10;
 
 /// A run, as far as it is known.

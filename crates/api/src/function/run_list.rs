@@ -6,7 +6,6 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::page_token::{PageTokens, page_size};
 use engine::Namespace;
 use engine::events::event_bus::{read, search};
 use engine::events::functions::{Event, id_bits};
@@ -18,6 +17,7 @@ use prost::Message as _;
 use proto::Request as _;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::{FunctionRunStatus as Status, Reason};
+use rpc::page_token::{PageTokens, page_size};
 use store::{Column, Comparison, Filter, Value};
 use tokio::time::{Instant, timeout};
 use tonic::Code;
@@ -33,14 +33,14 @@ const PAGE_MAX: usize = 1000;
 const SEARCH_TIME: Duration = Duration::from_millis(50);
 /// How long a run that may be cold may take. A list does without it then.
 const BUCKET_TIME: Duration = Duration::from_secs(1);
-/// The store may walk through so many runs in one read. It finds so many by an attribute.
+/// The store may walk through this many runs in one read. It finds this many by an attribute.
 const WALKED_MAX: i64 = if cfg!(test) { 10 } else { 50_000 };
 const INDEXED_MAX: i64 = 5000;
 /// The first window of time. They grow while they are read quickly.
 const WINDOW_MIN: Duration = Duration::from_secs(1);
-/// One read of a search takes so many rows.
+/// One read of a search takes this many rows.
 const READ_MAX: usize = 500;
-/// For the rows of one read, it fetches events of about so many bytes.
+/// For the rows of one read, it fetches events of about this many bytes.
 const FETCHED_MAX: u64 = 4 << 20;
 /// A page up to this size loads the runs whose rows an earlier version has written, to show their events and errors.
 const LOADED_PAGE_MAX: usize = 50;
@@ -97,7 +97,7 @@ pub(crate) async fn list(
         runs,
         progress,
     };
-    // These two counts need no look at the rows.
+    // These two counts do not need the rows.
     let all = listing.count(vec![kind_is(Kind::FunctionRun)]).await?;
     let selected = if all == 0 { 0 } else { listing.count(selection(&request)).await? };
     let (counts, left) = match request.next_page_token.is_empty() {

@@ -2,7 +2,7 @@
 
 use engine::events::event_bus::{read, search};
 use engine::explain::function::{Facts, Holder, Invoked, LatestEvent, RunFacts};
-use engine::explain::{self, Surroundings};
+use engine::explain::{self, ExplainContext};
 use engine::values::time::Timestamp;
 use futures_util::future::join_all;
 use proto::steadfast::api::v1 as own;
@@ -13,20 +13,20 @@ use super::apps::describe_functions;
 use super::call;
 use super::function_runs::{described, read as read_run};
 use crate::WireError;
-use crate::diagnosis::surroundings::Around;
+use crate::diagnosis::context::Diagnosis;
 
-/// An explanation follows so many invocations.
+/// An explanation follows this many invocations.
 const CHAIN_MAX: usize = 8;
-/// It looks at so many runs of a function, and at the events of so many triggers.
+/// It looks at this many runs of a function, and at the events of this many triggers.
 const RUNS_MAX: i32 = 50;
 const TRIGGERS_MAX: usize = 5;
 
-impl Around<'_> {
+impl Diagnosis<'_> {
     /// Only the node that has the run knows whether it can reach the app.
     pub(crate) async fn function_run(
         self,
         id: &str,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Result<Explanation, WireError> {
         let (run, node) = (
             read_run(self.frontend, self.namespace, id, explain::FunctionRun::of).await?,
@@ -115,7 +115,11 @@ impl Around<'_> {
 
     /// Walks to the first run that waits for no invocation, so its explanation follows no further chain. `None` if that is too far, or
     /// cannot be read.
-    async fn invoked(self, mut invocation: [String; 3], server: &Surroundings) -> Option<Invoked> {
+    async fn invoked(
+        self,
+        mut invocation: [String; 3],
+        server: &ExplainContext,
+    ) -> Option<Invoked> {
         let mut between = Vec::new();
         while between.len() < CHAIN_MAX {
             let [function_id, event_id, mut run_id] = invocation;
@@ -155,7 +159,7 @@ impl Around<'_> {
     }
 
     /// Why the events of a function wait, if a pause or its flow control holds any back.
-    async fn what_holds_events(self, id: &str, server: &Surroundings) -> Option<Explanation> {
+    async fn what_holds_events(self, id: &str, server: &ExplainContext) -> Option<Explanation> {
         let function =
             describe_functions(self.frontend, self.namespace, Some(id), true).await.ok()?.pop()?;
         let counts = own::HeldBack { waiting: 0, ..function.held_back? };
@@ -168,7 +172,7 @@ impl Around<'_> {
             .then(|| explain::function::explain(&facts, server))
     }
 
-    async fn explained_run(self, id: &str) -> Option<Explanation> {
+    pub(crate) async fn explained_run(self, id: &str) -> Option<Explanation> {
         let request = own::ExplainExecutionRequest {
             namespace: self.namespace.name.to_string(),
             function_run_id: id.to_owned(),
@@ -182,7 +186,7 @@ impl Around<'_> {
     pub(crate) async fn function(
         self,
         id: &str,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Result<Explanation, WireError> {
         let function =
             describe_functions(self.frontend, self.namespace, Some(id), true).await?.pop();
@@ -211,7 +215,11 @@ impl Around<'_> {
         {
             facts.open = self.explained_run(&run.id).await.map(|why| (run.id.clone(), why));
         }
-        Ok(explain::function::explain(&facts, server))
+        let why = explain::function::explain(&facts, server);
+        match facts.function.crons.is_empty() {
+            true => Ok(why),
+            false => self.with_cron(own::RecurringKind::CronFunction, id, why).await,
+        }
     }
 
     async fn runs(

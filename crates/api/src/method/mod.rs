@@ -9,15 +9,15 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use base::error::{Redirect, WireError};
 use bytes::Bytes;
 use engine::Namespace;
 use futures_util::future::BoxFuture;
-use net::connections::Priority;
-use net::wire::{self, Encode};
 use node::registry::namespaces::Entry;
 use pin_project_lite::pin_project;
 use proto::{HasTaskToken, Request};
+use rpc::connections::Priority;
+use rpc::error::{Redirect, WireError};
+use rpc::frames::{self, Encode};
 use telemetry::audit::PendingEntry;
 
 pub(super) use self::stages::{Answer, Changer, panicked};
@@ -112,7 +112,7 @@ where
     let rule = Rule { method: R::METHOD, scope, access };
     let describer = describer(R::METHOD);
     let handler: Handler = Box::new(move |frontend, metadata, counts, message| {
-        let request: R = wire::decode(message)?;
+        let request: R = frames::decode(message)?;
         let named = In::Name(request.namespace());
         let about = about(&request);
         let rule = if is_of_sdk(&request) { Rule { access: Access::Worker, ..rule } } else { rule };
@@ -138,7 +138,7 @@ where
 {
     let rule = Rule { method: R::METHOD, scope: Scope::Namespace, access: Access::Worker };
     let handler: Handler = Box::new(move |frontend, metadata, _, message| {
-        let request: R = wire::decode(message)?;
+        let request: R = frames::decode(message)?;
         let read = T::read(request.task_token());
         let id = read.as_ref().map(|(_, id)| *id).map_err(Clone::clone);
         let about = read.as_ref().map_or(About::Nothing, |(token, _)| token.about());
@@ -182,7 +182,7 @@ impl<A: Encode, F: Future<Output = Result<A, WireError>>> Future for Framed<F> {
     type Output = Result<Bytes, WireError>;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        self.project().handling.poll(context).map_ok(|reply| wire::frame(&reply))
+        self.project().handling.poll(context).map_ok(|reply| frames::frame(&reply))
     }
 }
 
@@ -270,9 +270,9 @@ impl Method {
 
     pub(crate) fn receive_max(&self, blob_size_max: usize) -> usize {
         match self.requests {
-            Requests::Any => wire::receive_max(blob_size_max),
+            Requests::Any => frames::receive_max(blob_size_max),
             Requests::Small => SMALL_RECEIVE_MAX,
-            Requests::Large | Requests::Reports => wire::report_receive_max(blob_size_max),
+            Requests::Large | Requests::Reports => frames::report_receive_max(blob_size_max),
         }
     }
 

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use base::error::{CallError, WireError};
 use base::fair_semaphore::Permit;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use node::peers::Peers;
 use node::registry::namespaces::Entry;
+use rpc::error::{CallError, WireError};
 use telemetry::call_context::CallContext;
 use telemetry::metrics::CountedCall;
 use tokio::task::JoinError;

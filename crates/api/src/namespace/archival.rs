@@ -1,10 +1,10 @@
 //! A namespace's settings for archival, in requests (docs/operate/archives.md).
 
-use base::error::WireError;
 use cold::BucketUrl;
 use node::peers::COLD_LEVEL;
 use node::registry::namespaces::{Archival, Archived, Record};
 use proto::temporal::api::enums::v1::ArchivalState;
+use rpc::error::WireError;
 
 use crate::Frontend;
 

@@ -1,5 +1,7 @@
 //! DescribeNamespace, by name or by id.
 
+use engine::values::limits::Limits;
+
 use super::Named;
 use super::view::describe;
 use crate::{WireError, api};
@@ -15,5 +17,19 @@ pub(crate) async fn handle(
         ));
     }
     let entry = super::required(call.namespace, &request.id)?;
-    Ok(describe(&entry.record, &frontend.limits))
+    let mut described = describe(&entry.record, &frontend.limits);
+    if call.metadata.client_name == sdk_failures::small::NAME {
+        let info = described.namespace_info.get_or_insert_default();
+        info.data.extend(data_for_small_sdk(&frontend.limits));
+    }
+    Ok(described)
+}
+
+/// What a worker of the small SDK needs to know, and Temporal's API has no field for.
+fn data_for_small_sdk(limits: &Limits) -> [(String, String); 3] {
+    [
+        ("steadfast.keepsMarkersOfRefusedClose".to_owned(), true.to_string()),
+        ("steadfast.historyCountLimit".to_owned(), limits.history_count_error.to_string()),
+        ("steadfast.historySizeLimit".to_owned(), limits.history_size_error.to_string()),
+    ]
 }

@@ -21,6 +21,6 @@ pub(crate) async fn handle(
         .statistics
         .read(node.store.as_ref(), node.peers.as_deref(), namespace.id, from)
         .await?;
-    let running = node.running(&namespace).await?;
+    let running = frontend.running(&namespace).await?;
     Ok(shown(hours, running, from, now))
 }

@@ -1,7 +1,7 @@
 //! ListNamespaces: in pages, sorted by name. A caller only gets those in which it has a role.
 
 use access::Target;
-use base::page_token::{PageTokens, page_size};
+use rpc::page_token::{PageTokens, page_size};
 use uuid::Uuid;
 
 use super::view::describe;

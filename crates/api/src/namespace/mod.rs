@@ -16,8 +16,8 @@ pub(crate) mod view;
 
 use std::sync::Arc;
 
-use base::error::WireError;
 use node::registry::namespaces::Entry;
+use rpc::error::WireError;
 
 use super::{Call, Frontend};
 

@@ -14,7 +14,7 @@ use crate::{Frontend, WireError, api};
 /// How many worker binaries a namespace may ban.
 const BAD_BINARIES_MAX: usize = 10;
 /// How long a change waits to learn that its namespace is empty. Clients give up after ten seconds.
-const LOOK_WITHIN: Duration = Duration::from_secs(4);
+const RETAINED_CHECK_TIMEOUT: Duration = Duration::from_secs(4);
 
 pub(crate) async fn handle(
     call: Named<api::UpdateNamespaceRequest>,
@@ -68,7 +68,8 @@ fn archival(config: &NamespaceConfig) -> Wanted<'_> {
 
 /// An empty namespace has nothing to lose. A store that does not say so must not fail the change, which may be its cure.
 async fn needs_grace(frontend: &Frontend, namespace: Uuid) -> bool {
-    let has_any = tokio::time::timeout(LOOK_WITHIN, frontend.node.shards.has_retained(namespace));
+    let has_any =
+        tokio::time::timeout(RETAINED_CHECK_TIMEOUT, frontend.node.shards.has_retained(namespace));
     !frontend.limits.retention_grace.is_zero() && !matches!(has_any.await, Ok(Ok(false)))
 }
 

@@ -1,9 +1,7 @@
 //! Namespaces as the API shows them.
 
-use base::error::WireError;
 use engine::values::limits::Limits;
 use engine::values::time::wire;
-use net::wire::report_receive_max;
 use node::registry::namespaces::{Archived, Record, Retained};
 use node::time_skipping;
 use proto::temporal::api::enums::v1::{ArchivalState, ReplicationState};
@@ -11,6 +9,8 @@ use proto::temporal::api::namespace::v1::{
     BadBinaries, NamespaceConfig, NamespaceInfo, namespace_info,
 };
 use proto::temporal::api::replication::v1::{ClusterReplicationConfig, NamespaceReplicationConfig};
+use rpc::error::WireError;
+use rpc::frames::report_receive_max;
 use uuid::Uuid;
 
 use crate::cluster::get_cluster_info::CLUSTER_NAME;

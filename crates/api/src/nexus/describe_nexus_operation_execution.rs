@@ -25,13 +25,13 @@ pub(crate) async fn handle(
     let run_id = OPERATION.run_id(&request.run_id)?;
     let include = Include { input: request.include_input, outcome: request.include_outcome };
     let clock = Arc::clone(&frontend.node.clock);
-    let look = move |state: &Execution| {
+    let extract = move |state: &Execution| {
         Some(nexus_operation::describe(state.nexus_operation()?, include, clock.now()))
     };
     let run = run_id.filter(|_| !token.is_empty());
     let records = run.map(|run| records_seen(&token, run)).transpose()?;
     let which = (Kind::NexusOperation, request.operation_id, run_id);
-    let mut described = describe(&frontend, &metadata, &namespace, which, records, look).await?;
+    let mut described = describe(&frontend, &metadata, &namespace, which, records, extract).await?;
     let breakers = &frontend.node.nexus.breakers;
     if let Some(info) = &mut described.info
         && breakers.is_open(namespace.id, &info.endpoint)

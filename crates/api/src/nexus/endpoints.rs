@@ -1,4 +1,3 @@
-use base::page_token::PageTokens;
 use engine::values::time::Timestamp;
 use engine::workflows::nexus::endpoint;
 use node::outbound::nexus::endpoints::{Endpoint, Target, Worker};
@@ -12,6 +11,7 @@ use proto::temporal::api::operatorservice::v1::{
     ListNexusEndpointsRequest, ListNexusEndpointsResponse, UpdateNexusEndpointRequest,
     UpdateNexusEndpointResponse,
 };
+use rpc::page_token::PageTokens;
 use uuid::Uuid;
 
 use crate::{About, Call, Frontend, Metadata, WireError};

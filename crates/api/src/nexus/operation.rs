@@ -1,8 +1,8 @@
 //! Checks of requests that end a standalone Nexus operation.
 
-use base::error::WireError;
 use engine::values::limits::Limits;
 use proto::{ChangesExecution, HasReason, NamesNexusOperation};
+use rpc::error::WireError;
 use uuid::Uuid;
 
 use crate::standalone::{OPERATION, length};

@@ -27,13 +27,13 @@ pub(crate) async fn handle(
     let shards = &frontend.node.shards;
     let mut when = if until_started { When::RecordsAfter(0) } else { When::Closed };
     loop {
-        let look = |execution: &Execution| {
+        let extract = |execution: &Execution| {
             let state = execution.nexus_operation()?;
             let reached = state.is_started().then(|| nexus_operation::poll(state));
             Some((execution.run_id(), execution.seq(), reached))
         };
         let which = (Kind::NexusOperation, Arc::clone(&id), run_id);
-        let seen = shards.read_execution_when(&namespace, which, when, until, look);
+        let seen = shards.read_execution_when(&namespace, which, when, until, extract);
         match seen.await?.flatten() {
             Some((_, _, Some(reached))) => return Ok(reached),
             // Any change may be the expected one, so the wait continues after it.

@@ -2,7 +2,7 @@
 
 use access::changes::Author;
 use access::{ALL, Account, Grant, Place, Principal, Role, StoredGrant, Target};
-use base::clock::wall_time;
+use clock::wall_time;
 use engine::values::time::Timestamp;
 use node::registry::namespaces::SYSTEM_NAMESPACE;
 use proto::steadfast::api::v1 as own;

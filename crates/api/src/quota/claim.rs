@@ -8,11 +8,11 @@ use access::{Role, Target};
 use engine::Namespace;
 use engine::execution::Kind;
 use engine::jobs::api::operation;
-use net::connections::ClientConnection;
 use node::quotas::{Charge, Cost, Holder, InProgress, Limit, Refusal};
 use node::registry::namespaces::Entry;
 use proto::steadfast::api::v1::{AppendStreamRequest, CreateStreamRequest, ReadJobsRequest};
 use proto::temporal::api::enums::v1::ResourceExhaustedCause;
+use rpc::connections::ClientConnection;
 
 use crate::rule::{Access, Rule, Scope};
 use crate::{About, Caller, Frontend, Metadata, WireError, api};

@@ -1,9 +1,9 @@
 //! ListSavedViews, SaveView and DeleteSavedView.
 
-use base::error::WireError;
 use engine::search::saved_view;
 use node::visibility::{filter_and_order, fix_times};
 use proto::steadfast::api::v1 as own;
+use rpc::error::WireError;
 
 use crate::Call;
 

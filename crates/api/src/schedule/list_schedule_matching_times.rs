@@ -9,13 +9,13 @@ pub(crate) async fn handle(
 ) -> Result<api::ListScheduleMatchingTimesResponse, WireError> {
     let time = |wire: Option<&proto::Timestamp>| wire.map(Timestamp::from_proto);
     let range = time(request.start_time.as_ref()).zip(time(request.end_time.as_ref()));
-    let look = move |state: &Execution| {
+    let extract = move |state: &Execution| {
         let state = state.schedule()?;
         Some(range.map(|(start, end)| MatchingTimes::new(state, start, end)))
     };
     let id = schedule::id(&request.schedule_id);
     let shards = &frontend.node.shards;
-    let listed = shards.read_execution(&namespace, Kind::Schedule, id, None, look);
+    let listed = shards.read_execution(&namespace, Kind::Schedule, id, None, extract);
     let mut times = match listed.await? {
         Some(Some(times)) => times,
         Some(None) => return Err(WireError::invalid("missing or invalid query")),

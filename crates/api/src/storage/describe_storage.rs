@@ -64,7 +64,7 @@ async fn of_server(frontend: &Frontend) -> DescribeStorageResponse {
     let (node, settings) = (&frontend.node, frontend.storage.settings());
     let (sizes, disk, cold_store) =
         tokio::join!(Sizes::read(frontend), node.disk(), cold_store::of_all_nodes(frontend));
-    let error = sizes.as_ref().err().cloned().unwrap_or_default();
+    let error = sizes.as_ref().err().map(ToString::to_string).unwrap_or_default();
     let sizes = sizes.unwrap_or_else(|_| Sizes::followed(frontend));
     let shown = sizes.map(|sizes| sizes.shown(disk.as_ref(), settings.disk_size, node.clock.now()));
     let fills_up = shown

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::values::time::Timestamp;
+use futures_util::future::BoxFuture;
 use node::registry::namespaces::{Entry, Record, Retained, SYSTEM_ID, Shortening};
-use prose::duration::{precise, rounded};
 use proto::steadfast::api::v1::ClusterProblem;
 use store::StoreError;
 use telemetry::audit::AuditLog;
+use text::duration::{precise, rounded};
 
 use crate::Frontend;
 
@@ -112,19 +113,21 @@ impl Waiting {
 }
 
 /// Runs as long as the server.
-pub async fn follow_grace_periods(frontend: Arc<Frontend>) {
-    let (mut changes, mut known) = (frontend.namespaces.watch(), Known::default());
-    loop {
-        let pause = match known.round(&frontend).await {
-            Ok(pause) => pause,
-            Err(StoreError::Closed) => return,
-            Err(error) => {
-                tracing::warn!(%error, "a grace period cannot begin or end now");
-                RETRY_AFTER
-            }
-        };
-        drop(tokio::time::timeout(pause, changes.changed()).await);
-    }
+pub fn follow_grace_periods(frontend: Arc<Frontend>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let (mut changes, mut known) = (frontend.namespaces.watch(), Known::default());
+        loop {
+            let pause = match known.round(&frontend).await {
+                Ok(pause) => pause,
+                Err(StoreError::Closed) => return,
+                Err(error) => {
+                    tracing::warn!(%error, "a grace period cannot begin or end now");
+                    RETRY_AFTER
+                }
+            };
+            drop(tokio::time::timeout(pause, changes.changed()).await);
+        }
+    })
 }
 
 /// What the task has dealt with.

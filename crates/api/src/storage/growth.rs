@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use base::sync::lock;
 use engine::values::time::{Timestamp, wire};
-use node::{Node, in_time};
+use futures_util::future::BoxFuture;
+use node::{InTimeError, Node, in_time};
 use proto::steadfast::api::v1::{self as own, DatabaseSize, Growth, SizeSample};
 use store::Disk;
 use store::usage::Size;
@@ -28,7 +29,7 @@ pub(super) struct Sizes {
 
 impl Sizes {
     /// Reads the size, and the note unless the trend is known. `None` for a store without a size.
-    pub(super) async fn read(frontend: &Frontend) -> Result<Option<Self>, String> {
+    pub(super) async fn read(frontend: &Frontend) -> Result<Option<Self>, InTimeError> {
         let node = &frontend.node;
         let Some(size) = in_time(node.store.size()).await? else { return Ok(None) };
         let known = lock(&frontend.storage.followed).clone();
@@ -89,20 +90,22 @@ fn room(size: Size, disk: Option<&Disk>, disk_size: Option<u64>) -> Option<u64> 
 }
 
 /// Runs until the server stops.
-pub async fn follow_growth(frontend: Arc<Frontend>) {
-    let take_turns = async {
-        loop {
-            until_leader(&frontend.node).await;
-            follow_while_leader(&frontend).await;
-            *lock(&frontend.storage.followed) = None;
+pub fn follow_growth(frontend: Arc<Frontend>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let take_turns = async {
+            loop {
+                until_leader(&frontend.node).await;
+                follow_while_leader(&frontend).await;
+                *lock(&frontend.storage.followed) = None;
+            }
+        };
+        let mut stopping = frontend.stopping.clone();
+        tokio::select! {
+            biased;
+            _ = stopping.wait_for(|stopping| *stopping) => {}
+            () = take_turns => {}
         }
-    };
-    let mut stopping = frontend.stopping.clone();
-    tokio::select! {
-        biased;
-        _ = stopping.wait_for(|stopping| *stopping) => {}
-        () = take_turns => {}
-    }
+    })
 }
 
 async fn until_leader(node: &Node) {
@@ -120,7 +123,7 @@ async fn follow_while_leader(frontend: &Frontend) {
             // The first sample waits for the second, so an idle server writes nothing.
             match take_sample(frontend, sampled_at.is_some()).await {
                 Ok(()) => sampled_at = writes,
-                Err(error) => tracing::debug!(error, "the size of the database is not noted"),
+                Err(error) => tracing::debug!(%error, "the size of the database is not noted"),
             }
         }
         sleep(INTERVAL).await;
@@ -134,7 +137,7 @@ async fn writes_of_all_nodes(frontend: &Frontend) -> u64 {
     others.iter().fold(own, |sum, (_, other)| sum.wrapping_add(other.writes))
 }
 
-async fn take_sample(frontend: &Frontend, must_store: bool) -> Result<(), String> {
+async fn take_sample(frontend: &Frontend, must_store: bool) -> Result<(), InTimeError> {
     let Some(sizes) = Sizes::read(frontend).await? else { return Ok(()) };
     let note = vec![(NOTE.to_owned(), Some(sizes.trend.encode()))];
     *lock(&frontend.storage.followed) = Some(sizes);

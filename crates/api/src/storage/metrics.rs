@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use cold::Cold;
 use engine::values::time::duration;
+use futures_util::future::BoxFuture;
 use proto::steadfast::api::v1::{NamespaceUsage, Outlook};
 use telemetry::metrics::{Exposition, Labels, names};
 
@@ -13,21 +14,24 @@ use crate::Frontend;
 
 impl Frontend {
     /// The series about the storage, for a scrape.
-    pub async fn storage_metrics(self: &Arc<Self>) -> Exposition {
-        let mut out = Exposition::default();
-        if is_leader(&self.node) {
-            let (measured, disk) =
-                tokio::join!(usage::latest(self, usage::RECENT), self.node.disk());
-            // A namespace may have been deleted since the measurement.
-            let exists = |id| self.namespaces.by_id(id).is_some_and(|it| !it.is_deleted());
-            let shown = measured.namespaces.iter().filter(|(id, _)| id.is_nil() || exists(**id));
-            shown.for_each(|(_, usage)| expose_namespace(usage, &mut out));
-            expose_growth(self, disk.as_ref(), &mut out);
-        }
-        if let Some(cold) = &self.cold {
-            expose_cold_store(cold, &mut out);
-        }
-        out
+    pub fn storage_metrics(self: &Arc<Self>) -> BoxFuture<'_, Exposition> {
+        Box::pin(async move {
+            let mut out = Exposition::default();
+            if is_leader(&self.node) {
+                let (measured, disk) =
+                    tokio::join!(usage::latest(self, usage::RECENT), self.node.disk());
+                // A namespace may have been deleted since the measurement.
+                let exists = |id| self.namespaces.by_id(id).is_some_and(|it| !it.is_deleted());
+                let shown =
+                    measured.namespaces.iter().filter(|(id, _)| id.is_nil() || exists(**id));
+                shown.for_each(|(_, usage)| expose_namespace(usage, &mut out));
+                expose_growth(self, disk.as_ref(), &mut out);
+            }
+            if let Some(cold) = &self.cold {
+                expose_cold_store(cold, &mut out);
+            }
+            out
+        })
     }
 }
 

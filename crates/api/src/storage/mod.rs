@@ -60,7 +60,7 @@ impl Storage {
     }
 }
 
-fn is_leader(node: &Node) -> bool {
+pub(crate) fn is_leader(node: &Node) -> bool {
     let leads =
         |peers: &Peers| peers.view().owner(LEADER_SHARD).is_some_and(|it| it.id == peers.id);
     node.peers.as_deref().is_none_or(leads)

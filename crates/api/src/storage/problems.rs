@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use engine::values::time::{Timestamp, duration};
-use prose::duration::rounded;
-use prose::{counted, size};
 use proto::steadfast::api::v1::{
     ClusterProblem, ColdBucket, ColdStore, ColdTrouble, DatabaseSize, Growth,
 };
 use store::Disk;
+use text::duration::rounded;
+use text::{counted, size};
 
 use super::grace;
 use super::growth::Sizes;
@@ -32,7 +32,7 @@ pub const REASONS: [&str; 8] = [
     grace::RETENTION_SHORTENED,
 ];
 
-/// A growth is only a problem if the disk is full within so many times the span that shows it. A burst must wake nobody.
+/// A growth is only a problem if the disk is full within this many times the span that shows it. A burst must wake nobody.
 const REACH: u32 = 200;
 /// Nothing mends a loss, so its problem ends when the operator has had the time to see it.
 const LOSS_SHOWN_FOR: Duration = Duration::from_secs(24 * 3600);

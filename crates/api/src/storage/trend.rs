@@ -9,7 +9,7 @@ const MINUTE: u64 = 60;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
-/// Up to each age, one sample is kept for so many seconds. A sixth of each window is a multiple of the step for its age.
+/// Up to each age, one sample is kept for this many seconds. A sixth of each window is a multiple of the step for its age.
 const KEPT: [(u64, u64); 5] = [
     (10 * MINUTE, 10),
     (2 * HOUR, 2 * MINUTE),
@@ -20,7 +20,7 @@ const KEPT: [(u64, u64); 5] = [
 /// The spans before now in which growth may show, in seconds. Only the longest one sees a job that runs once a day.
 const WINDOWS: [u64; 7] =
     [6 * DAY, 2 * DAY, 12 * HOUR, 2 * HOUR, 24 * MINUTE, 6 * MINUTE, 2 * MINUTE];
-/// Each window has so many equal parts.
+/// Each window has this many equal parts.
 const PARTS: usize = 6;
 /// Rates that differ by less than this factor are the same growth, at a busy and at a quiet time.
 const VARIATION: f64 = 4.0;

@@ -27,15 +27,15 @@ const FRESH_MAX: Duration = Duration::from_secs(5 * 60);
 /// How much a caller needs a new measurement.
 #[derive(Clone, Copy)]
 pub(super) struct Need {
-    /// A measurement is fresh for so many times longer than it took.
+    /// A measurement is fresh for this many times longer than it took.
     fresh_for: u32,
     /// After this time, the caller takes the last one.
-    patience: Duration,
+    timeout: Duration,
 }
 
-pub(super) const NEW: Need = Need { fresh_for: 2, patience: Duration::from_secs(5) };
+pub(super) const NEW: Need = Need { fresh_for: 2, timeout: Duration::from_secs(5) };
 /// Such callers use at most a fiftieth of a core.
-pub(super) const RECENT: Need = Need { fresh_for: 50, patience: Duration::from_secs(1) };
+pub(super) const RECENT: Need = Need { fresh_for: 50, timeout: Duration::from_secs(1) };
 
 #[derive(Default)]
 pub(super) struct Latest {
@@ -55,7 +55,7 @@ pub(super) struct Measured {
 
 pub(super) async fn latest(frontend: &Arc<Frontend>, need: Need) -> Measured {
     let latest = &frontend.storage.usage;
-    let _ = timeout(need.patience, async {
+    let _ = timeout(need.timeout, async {
         let mut last = Arc::clone(&latest.last).lock_owned().await;
         if last.is_some_and(|(end, took)| end.elapsed() < (took * need.fresh_for).min(FRESH_MAX)) {
             return;

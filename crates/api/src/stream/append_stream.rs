@@ -11,5 +11,5 @@ pub(crate) async fn handle(
     let address = super::writable(&frontend, request.stream.as_ref())?;
     check_append(&request, &frontend.limits)?;
     super::check_level(&frontend)?;
-    Ok(frontend.node.shards.append_stream(&namespace, &address, request).await?)
+    Ok(frontend.node.streams.append_stream(&namespace, &address, request).await?)
 }

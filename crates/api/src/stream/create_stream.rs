@@ -11,5 +11,5 @@ pub(crate) async fn handle(
     let address = super::writable(&frontend, request.stream.as_ref())?;
     check_create(&request, &frontend.limits)?;
     frontend.node.formats.raise().await?;
-    Ok(frontend.node.shards.create_stream(&namespace, &address, request).await?)
+    Ok(frontend.node.streams.create_stream(&namespace, &address, request).await?)
 }

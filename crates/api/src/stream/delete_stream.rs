@@ -9,6 +9,6 @@ pub(crate) async fn handle(
 ) -> Result<DeleteStreamResponse, WireError> {
     let address = super::writable(&frontend, request.stream.as_ref())?;
     super::check_level(&frontend)?;
-    frontend.node.shards.delete_stream(&namespace, &address).await?;
+    frontend.node.streams.delete_stream(&namespace, &address).await?;
     Ok(DeleteStreamResponse {})
 }

@@ -13,7 +13,7 @@ pub(crate) async fn handle(
     let info = if address.is_of_library() {
         Box::pin(super::workflow::describe(&frontend, &namespace, address.wire())).await?
     } else {
-        frontend.node.shards.describe_stream(&namespace, &address).await?
+        frontend.node.streams.describe_stream(&namespace, &address).await?
     };
     Ok(DescribeStreamResponse { info: Some(info) })
 }

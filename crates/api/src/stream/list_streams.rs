@@ -15,7 +15,7 @@ pub(crate) async fn handle(
         return Err(WireError::invalid("A list of streams needs an owner."));
     }
     super::check_level(&frontend)?;
-    let mut streams = frontend.node.shards.list_streams(&namespace, &owner, STREAMS_MAX).await?;
+    let mut streams = frontend.node.streams.list_streams(&namespace, &owner, STREAMS_MAX).await?;
     // It has begun with the workflow, so it is the oldest.
     if owner.is_of_library()
         && let Some(own) = super::workflow::listed(&frontend, &namespace, owner.wire()).await?

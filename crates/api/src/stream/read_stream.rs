@@ -1,9 +1,9 @@
 //! ReadStream.
 
-use base::error::CallError;
 use engine::streams::Address;
 use engine::values::time::{duration, is_negative};
 use proto::steadfast::api::v1::{ReadStreamRequest, ReadStreamResponse};
+use rpc::error::CallError;
 
 use crate::{Call, WireError};
 
@@ -24,7 +24,7 @@ pub(crate) async fn handle(call: Call<ReadStreamRequest>) -> Result<ReadStreamRe
     let mut stopping = frontend.stopping.clone();
     tokio::select! {
         biased;
-        page = frontend.node.shards.read_stream(&namespace, &address, &request, until) => Ok(page?),
+        page = frontend.node.streams.read_stream(&namespace, &address, &request, until) => Ok(page?),
         Ok(_) = stopping.wait_for(|stopping| *stopping) => Err(CallError::stopping().into()),
     }
 }

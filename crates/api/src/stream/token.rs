@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Credential, StreamTokenError};
-use base::clock::wall_time;
+use clock::wall_time;
 use engine::Namespace;
 use engine::streams::Address;
 use engine::values::time;

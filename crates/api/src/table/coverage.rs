@@ -64,7 +64,6 @@ fn repository() -> PathBuf {
 /// The table in the documentation agrees with the table of the API, and a test calls every served RPC.
 #[test]
 fn the_documented_coverage_is_the_real_one() {
-    let path = repository().join("docs/reference/api-coverage.md");
     let (off, suite) = (not_served(), Suite::read());
     let rows: Vec<_> = served().into_iter().chain(not_served()).collect();
     let mut expected = String::new();
@@ -105,12 +104,6 @@ fn the_documented_coverage_is_the_real_one() {
             expected += &format!("| {name} | {state} | {access} | {place} | {shown} |\n");
         }
     }
-    let document = fs::read_to_string(&path).unwrap();
-    let (head, body) = document.split_once("<!-- generated -->\n").unwrap();
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        fs::write(&path, format!("{head}<!-- generated -->\n{expected}")).unwrap();
-        return;
-    }
-    assert_eq!(body, expected, "run this test with UPDATE_DOCS=1 and read the difference");
+    test_manual::assert_generated("api-coverage.md", &expected);
     assert!(untested.is_empty(), "served, but no test calls it: {untested:?}");
 }

@@ -7,9 +7,9 @@
 //!
 //! May use the node, `access`, and what the RPCs share.
 
-use base::error::WireError;
 use base::hash::HashMap;
 use proto::temporal::api::operatorservice::v1 as operator;
+use rpc::error::WireError;
 
 use super::about::*;
 use super::activity::*;
@@ -25,6 +25,7 @@ use super::namespace::*;
 use super::nexus::*;
 use super::principals::*;
 use super::quota::*;
+use super::recurring::{change_recurring_work, describe_recurring_work, list_recurring_work};
 use super::rule::Access::*;
 use super::rule::Scope::*;
 use super::saved_view::*;
@@ -53,7 +54,7 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(start_workflow_execution::handle,                 Registered, workflow_id,         Write).starts(),
         rpc(signal_with_start_workflow_execution::handle,     Registered, workflow_id,         Write).starts(),
         rpc(execute_multi_operation::handle,                  Namespace,  started_workflow_id, Write).asks_worker().starts(),
-        rpc_or_worker(signal_workflow_execution::handle,      Namespace,  workflow_id,         Write, signal_workflow_execution::opens_session),
+        rpc_or_worker(signal_workflow_execution::handle,      Namespace,  workflow_id,         Write, signal_workflow_execution::is_from_sdk),
         rpc(update_workflow_execution::handle,                Namespace,  workflow_id,         Write).asks_worker(),
         rpc(poll_workflow_execution_update::handle,           Namespace,  workflow_id,         Read).small(),
         rpc(query_workflow::handle,                           Namespace,  workflow_id,         Read).asks_worker(),
@@ -136,6 +137,11 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(list_schedule_matching_times::handle,             Namespace,  schedule_id,         Read),
         rpc(list_schedules::list,                             Namespace,  nothing,             Read),
         rpc(list_schedules::count,                            Namespace,  nothing,             Read),
+
+        // All that recurs
+        rpc(list_recurring_work::handle,                      Namespace,  nothing,             Read),
+        rpc(describe_recurring_work::handle,                  Namespace,  nothing,             Read),
+        rpc(change_recurring_work::handle,                    Namespace,  changed_work,        Write),
 
         // Events and functions
         rpc(events::send,                                     Namespace,  nothing,             Write).starts(),

@@ -1,6 +1,6 @@
 //! ListTaskQueues: the task queues of a namespace, what waits in them, and their workers.
 
-use engine::explain::Surroundings;
+use engine::explain::ExplainContext;
 use engine::explain::problem::is_unserved;
 use engine::routing::matching::{Presence, PresentWorker};
 use engine::values::time::{self, Timestamp};
@@ -39,7 +39,7 @@ pub(crate) async fn handle(
     })
 }
 
-fn shown(ListedQueue { name, kind, presence }: ListedQueue, server: &Surroundings) -> TaskQueue {
+fn shown(ListedQueue { name, kind, presence }: ListedQueue, server: &ExplainContext) -> TaskQueue {
     let unserved = is_unserved(&presence, server);
     let connected = presence.connected_count();
     let abandoned_time = presence.abandoned_ns().map(|at_ns| Timestamp(at_ns).to_proto());

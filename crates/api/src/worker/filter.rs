@@ -2,11 +2,11 @@
 
 use std::borrow::Cow;
 
-use base::error::WireError;
 use engine::search::visibility::{self, FilterError, Options, attribute_name, attribute_type};
 use engine::values::time::Timestamp;
 use proto::temporal::api::enums::v1::WorkerStatus;
 use proto::temporal::api::worker::v1::WorkerHeartbeat;
+use rpc::error::WireError;
 use store::{Column, Comparison, Filter, RowValue, SearchAttributeType, Value};
 
 /// The fields that queries may use.

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use base::page_token::{PageTokens, page_size};
 use prost::Message;
 use proto::temporal::api::worker::v1::{WorkerHeartbeat, WorkerInfo, WorkerListInfo};
+use rpc::page_token::{PageTokens, page_size};
 use uuid::Uuid;
 
 use super::filter::WorkerFilter;

@@ -24,7 +24,7 @@ pub(crate) fn record(
     workers::check(&heartbeats)?;
     let own = metadata.caller.connection().filter(|_| metadata.forwarded.is_none());
     if let Some(connection) = own.filter(|_| !heartbeats.is_empty()) {
-        connection.expect_silence(sdks::silence_max(&metadata.client_name, true));
+        connection.expect_silence(sdk_failures::silence_max(&metadata.client_name, true));
         let is_valid = |it: &&WorkerHeartbeat| {
             it.task_queue.len().max(it.worker_identity.len()) <= frontend.limits.id_length_max
         };

@@ -11,7 +11,7 @@ use uuid::Uuid;
 use super::{Heard, Workers};
 use node::peers::{Kind, PeerRequest, Peers, id_of};
 
-/// A report ends when it has so many bytes.
+/// A report ends when it has this many bytes.
 const REPORT_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Clone, PartialEq, Message)]

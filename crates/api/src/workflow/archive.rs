@@ -6,7 +6,6 @@ mod words;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base::page_token::{PageTokens, page_size};
 use bytes::{Buf as _, BufMut as _, Bytes};
 use cold::{Archive, Entry, Listing};
 use engine::Namespace;
@@ -15,6 +14,7 @@ use node::shard::{HistoryPage, HistoryRequest, attribute_value, closed_history};
 use node::visibility::{self, FirstPage};
 use prost::Message as _;
 use proto::temporal::api::common::v1::SearchAttributes;
+use rpc::page_token::{PageTokens, page_size};
 use store::packs::ClosedCursor;
 use store::{
     AttributeValue, Column, ExecutionKey, Filter, OrderBy, RecordRange, Row, SearchAttributeType,

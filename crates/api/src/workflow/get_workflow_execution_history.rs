@@ -3,10 +3,7 @@
 
 use std::sync::Arc;
 
-use base::page_token::{PageTokens, page_size};
 use bytes::Bytes;
-use net::connections::ClientConnection;
-use net::wire::Reply;
 use node::shard::{HistoryCursor, HistoryPage, HistoryRequest, When};
 use prost::Message;
 use proto::temporal::api::enums::v1::{EventType, HistoryEventFilterType};
@@ -15,6 +12,9 @@ use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::history::v1::{
     History, HistoryEvent, WorkflowExecutionContinuedAsNewEventAttributes,
 };
+use rpc::connections::ClientConnection;
+use rpc::frames::Reply;
+use rpc::page_token::{PageTokens, page_size};
 use tonic::Code;
 use uuid::Uuid;
 
@@ -138,11 +138,11 @@ async fn close_event(
     let workflow_id = execution.workflow_id.as_str();
     let run_id = from.map(|from| from.run_id).or(execution.run_id);
     // The token of the first answer contains the run, so a wait stays with the run that it began with.
-    let look = |state: &engine::workflows::workflow::state::State| {
+    let extract = |state: &engine::workflows::workflow::state::State| {
         let core = &state.core;
         (state.run_id, core.close.clone(), core.pause.is_some())
     };
-    let (run_id, close, paused) = shards.read(namespace, workflow_id, run_id, look).await?;
+    let (run_id, close, paused) = shards.read(namespace, workflow_id, run_id, extract).await?;
     // Temporal's server waits here even if the client does not ask for it. Only for a paused run, it returns the newest
     // event, with which the command line describes such a run.
     let close = match close {

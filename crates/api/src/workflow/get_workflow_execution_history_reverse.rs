@@ -1,9 +1,9 @@
 //! GetWorkflowExecutionHistoryReverse: the newest event first, without waiting.
 
-use base::page_token::page_size;
 use bytes::Bytes;
-use net::wire::Reply;
 use node::shard::HistoryRequest;
+use rpc::frames::Reply;
+use rpc::page_token::page_size;
 
 use super::history_page::{Kind, PAGE_SIZE_MAX, Position, position, token, tokens};
 use crate::{Call, WireError, api, validate};

@@ -1,10 +1,10 @@
 //! Page tokens of histories. For clients they are opaque. They contain a position in the history of one run.
 
-use base::error::WireError;
-use base::page_token::PageTokens;
 use bytes::Bytes;
 use node::shard::HistoryCursor;
 use prost::Message;
+use rpc::error::WireError;
+use rpc::page_token::PageTokens;
 use uuid::Uuid;
 
 /// The largest number of batches on a page, and the size of a page if the request sets none.

@@ -21,7 +21,7 @@ pub(crate) async fn list(
     let (query, token) = (&mut request.query, &mut request.next_page_token);
     let first_page = FirstPage::fix_times(query, token, &namespace, frontend.node.clock.now());
     let (filter, order) = visibility::filter_and_order(&request.query, &namespace)?;
-    let filter = frontend.node.unserved().resolve(namespace.id, filter).await?.filter;
+    let filter = frontend.unserved(namespace.id).resolve(filter).await?.filter;
     let listed = page(&frontend, &namespace, &request, filter, &order);
     let (executions, next_page_token) = listed.await?;
     Ok(api::ListWorkflowExecutionsResponse {
@@ -36,7 +36,7 @@ pub(crate) async fn scan(
     let (query, token) = (&mut request.query, &mut request.next_page_token);
     let first_page = FirstPage::fix_times(query, token, &namespace, frontend.node.clock.now());
     let (filter, order) = visibility::filter_and_order(&request.query, &namespace)?;
-    let filter = frontend.node.unserved().resolve(namespace.id, filter).await?.filter;
+    let filter = frontend.unserved(namespace.id).resolve(filter).await?.filter;
     let listed = page(&frontend, &namespace, &request, filter, &order);
     let (executions, next_page_token) = listed.await?;
     Ok(api::ScanWorkflowExecutionsResponse {
@@ -105,7 +105,7 @@ pub(crate) async fn count(
 ) -> Result<api::CountWorkflowExecutionsResponse, WireError> {
     visibility::fix_times(&mut request.query, &namespace, frontend.node.clock.now());
     let query = Scoped::parse(&request.query, &namespace, Kind::Workflow)?;
-    let resolved = frontend.node.unserved().resolve(namespace.id, query.filter).await?;
+    let resolved = frontend.unserved(namespace.id).resolve(query.filter).await?;
     let query = Scoped { filter: resolved.for_count()?, ..query };
     let group = |group_values, count| AggregationGroup { group_values, count };
     let counted = query.count(frontend.node.store.as_ref(), namespace.id, group);

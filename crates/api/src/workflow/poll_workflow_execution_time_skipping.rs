@@ -21,26 +21,27 @@ pub(crate) async fn handle(
     let until = frontend.waits_until(&metadata);
     let shards = &frontend.node.shards;
     let workflow_id = execution.workflow_id;
-    let look = |since: Option<Timestamp>| {
+    let extract = |since: Option<Timestamp>| {
         let id = id.clone();
         move |state: &State| {
             let poll = poll_fast_forward(state, &id, since);
             (poll, state.run_id, state.core.seq)
         }
     };
-    let first = shards.read(&namespace, workflow_id.as_str(), execution.run_id, look(None));
+    let first = shards.read(&namespace, workflow_id.as_str(), execution.run_id, extract(None));
     let (mut poll, mut run_id, mut seq) = first.await?;
     let since = poll.info.as_ref().and_then(|info| info.target_time.as_ref());
     let since = since.map(Timestamp::from_proto);
     while poll.result == Polled::PollTimeout {
         let seen = if poll.goes_on {
             // The chain now has another run, which has inherited the fast-forward.
-            let seen = shards.read(&namespace, workflow_id.as_str(), None, look(since));
+            let seen = shards.read(&namespace, workflow_id.as_str(), None, extract(since));
             Some(seen.await?)
         } else {
             let when = When::RecordsAfter(seq);
             let which = workflow_id.as_str();
-            let seen = shards.read_when(&namespace, which, Some(run_id), when, until, look(since));
+            let seen =
+                shards.read_when(&namespace, which, Some(run_id), when, until, extract(since));
             seen.await?
         };
         let Some(seen) = seen else { break };

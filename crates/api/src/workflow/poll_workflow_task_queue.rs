@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use net::wire::Reply;
 use node::matching::{Poll, QueueKind, RemotePoll};
 use node::{PolledKind, PolledWorkflowTask, poll_hold};
 use proto::temporal::api::common::v1::{WorkflowExecution, WorkflowType};
 use proto::temporal::api::taskqueue::v1::TaskQueue;
+use rpc::frames::Reply;
 use uuid::Uuid;
 
 use super::task_view;

@@ -8,12 +8,12 @@ use engine::execution::token::WorkflowTaskToken;
 use engine::execution::{Kind, Reply as EngineReply, token};
 use engine::workflows::workflow::Input;
 use engine::workflows::workflow::input::WorkflowTaskCompleted;
-use net::wire::{self, Reply};
 use prost::Message;
 use proto::steadfast::api::v1::limit_rule::Subject;
 use proto::temporal::api::command::v1::Command;
 use proto::temporal::api::command::v1::command::Attributes;
 use proto::temporal::api::enums::v1::QueryResultType;
+use rpc::frames::{self, Reply};
 
 use super::task_view;
 use crate::{About, Call, Frontend, Metadata, WireError, api, validate};
@@ -45,6 +45,7 @@ pub(crate) async fn handle(
         }
     }
     for command in &mut request.commands {
+        validate::cron_level(cron_schedule(command), &frontend.node)?;
         // An eager activity does not pass through its task queue, and so not through the queue's rate limit or a limit rule.
         if let Some(Attributes::ScheduleActivityTaskCommandAttributes(a)) = &mut command.attributes
             && let (true, Some(queue)) = (a.request_eager_execution, &a.task_queue)
@@ -90,7 +91,7 @@ pub(crate) async fn handle(
         history,
         stepped.queries,
     );
-    Ok(Reply::with(response, WORKFLOW_TASK, vec![wire::encode(&inline)]))
+    Ok(Reply::with(response, WORKFLOW_TASK, vec![frames::encode(&inline)]))
 }
 
 /// The existing endpoints that the commands name.
@@ -108,6 +109,14 @@ fn nexus_endpoints(
         _ => None,
     });
     found.collect()
+}
+
+fn cron_schedule(command: &Command) -> &str {
+    match &command.attributes {
+        Some(Attributes::StartChildWorkflowExecutionCommandAttributes(a)) => &a.cron_schedule,
+        Some(Attributes::ContinueAsNewWorkflowExecutionCommandAttributes(a)) => &a.cron_schedule,
+        _ => "",
+    }
 }
 
 /// The other namespace that a command names, if any, and the workflow there.

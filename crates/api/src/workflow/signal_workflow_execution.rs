@@ -33,11 +33,14 @@ pub(crate) async fn handle(
     Ok(api::SignalWorkflowExecutionResponse { link: Some(link) })
 }
 
-/// Whether it has the form of the signal with which a Go worker tells a workflow about its session. This gives the role `worker`
-/// nothing new: the code of a workflow can signal any other one.
-pub(crate) fn opens_session(request: &api::SignalWorkflowExecutionRequest) -> bool {
+/// Whether it has the form of a signal that an SDK sends for its worker: Go's tells a workflow about
+/// its session, and the small SDK asks for a workflow task. This gives the role `worker` nothing
+/// new: the code of a workflow can signal any other one.
+pub(crate) fn is_from_sdk(request: &api::SignalWorkflowExecutionRequest) -> bool {
     let names_run = request.workflow_execution.as_ref().is_some_and(|it| !it.run_id.is_empty());
-    names_run && sdks::session::is_session_id(&request.signal_name)
+    let name = &request.signal_name;
+    names_run
+        && (sdk_failures::session::is_session_id(name) || name == sdk_failures::small::WAKE_SIGNAL)
 }
 
 /// A link to the event of this type that a request has caused or will cause.
@@ -57,5 +60,27 @@ pub(crate) fn request_link(
             run_id: run_id.to_owned(),
             reference: Some(Reference::RequestIdRef(reference)),
         })),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::temporal::api::common::v1::WorkflowExecution;
+
+    use super::*;
+
+    #[test]
+    fn a_worker_may_wake_a_run_that_it_names() {
+        let may = |name: &str, run_id: &str| {
+            let execution = WorkflowExecution { workflow_id: "w".into(), run_id: run_id.into() };
+            is_from_sdk(&api::SignalWorkflowExecutionRequest {
+                signal_name: name.into(),
+                workflow_execution: Some(execution),
+                ..Default::default()
+            })
+        };
+        assert!(may("__steadfast_wake", "run"));
+        assert!(!may("__steadfast_wake", ""));
+        assert!(!may("approve", "run"));
     }
 }

@@ -3,13 +3,13 @@ use engine::values::limits::Limits;
 use engine::values::time::Timestamp;
 use engine::workflows::nexus::callback;
 use engine::workflows::workflow::{StartInput, StartReply};
-use net::wire::{self, Reply};
 use prost::Message;
 use proto::steadfast::api::v1::limit_rule::Subject;
 use proto::temporal::api::common::v1::Link;
 use proto::temporal::api::common::v1::link::workflow_event::{EventReference, Reference};
 use proto::temporal::api::common::v1::link::{Variant, WorkflowEvent};
 use proto::temporal::api::enums::v1::EventType;
+use rpc::frames::{self, Reply};
 use uuid::Uuid;
 
 use super::signal_workflow_execution::request_link;
@@ -23,6 +23,7 @@ pub(crate) async fn handle(
     Call { frontend, mut request, namespace, metadata }: Call<api::StartWorkflowExecutionRequest>,
 ) -> Result<Reply<api::StartWorkflowExecutionResponse>, WireError> {
     check(&mut request, &namespace, &frontend.limits, frontend.node.clock.now())?;
+    validate::cron_level(&request.cron_schedule, &frontend.node)?;
     // An eager task would not wait for a limit rule.
     if request.request_eager_execution
         && let (Some(queue), Some(kind)) = (&request.task_queue, &request.workflow_type)
@@ -47,7 +48,7 @@ pub(crate) async fn handle(
     };
     let eager =
         task_view::workflow_task(namespace.id, &workflow_id, &run_id, task, history, Vec::new());
-    Ok(Reply::with(response, EAGER_WORKFLOW_TASK, vec![wire::encode(&eager)]))
+    Ok(Reply::with(response, EAGER_WORKFLOW_TASK, vec![frames::encode(&eager)]))
 }
 
 /// The answer, without an eager task. A request that attached itself to a run gets its own link.

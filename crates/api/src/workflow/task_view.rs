@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use engine::execution::WorkflowTask;
-use net::wire::Reply;
 use node::shard::TaskHistory;
 use prost::Message;
 use proto::temporal::api::common::v1::{WorkflowExecution, WorkflowType};
 use proto::temporal::api::enums::v1::TaskQueueKind;
 use proto::temporal::api::query::v1::WorkflowQuery;
 use proto::temporal::api::taskqueue::v1::TaskQueue;
+use rpc::frames::Reply;
 use uuid::Uuid;
 
 use super::history_page::{Kind, token, tokens};

@@ -1,10 +1,10 @@
 //! Checks whether a run may skip time, and sets the defaults of such a request. Time skipping is off by default, as in
 //! Temporal's server.
 
-use base::error::WireError;
 use engine::values::limits::Limits;
 use engine::values::time::duration;
 use proto::temporal::api::common::v1::TimeSkippingConfig;
+use rpc::error::WireError;
 
 const NO_ID: &str = "Time skipping config invalid: fast_forward_id must be set";
 

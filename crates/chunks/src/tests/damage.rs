@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::KB;
 use super::run::{Run, activity, noise};
-use crate::envelope::{Envelope, Span};
+use crate::envelope::{Envelope, Segment};
 use crate::fold::at_once;
 use crate::{Error, Reader, Records, View, fold, is_envelope};
 
@@ -57,20 +57,20 @@ fn the_chunks_of_another_run_are_noticed() {
 }
 
 #[test]
-fn spans_that_lead_nowhere_are_noticed() {
+fn segments_that_lead_nowhere_are_noticed() {
     let mut journal = run().journal;
     let (seq, stored) = journal.last().cloned().unwrap();
-    let changes: [fn(Span) -> Span; 4] = [
-        |span| Span { seq: u64::MAX, ..span },
-        |span| Span { offset: u64::MAX, ..span },
-        |span| Span { length: u64::MAX, ..span },
-        |span| Span { offset: span.offset + 1, ..span },
+    let changes: [fn(Segment) -> Segment; 4] = [
+        |segment| Segment { seq: u64::MAX, ..segment },
+        |segment| Segment { offset: u64::MAX, ..segment },
+        |segment| Segment { length: u64::MAX, ..segment },
+        |segment| Segment { offset: segment.offset + 1, ..segment },
     ];
     for change in changes {
         let mut envelope = Envelope::open(seq, &stored).unwrap();
         let part = &mut envelope.inputs[0].part;
-        let spans: Vec<Span> = part.spans().map(change).collect();
-        part.set_spans(spans);
+        let segments: Vec<Segment> = part.segments().map(change).collect();
+        part.set_segments(segments);
         journal.last_mut().unwrap().1 = envelope.seal();
         assert!(matches!(last_whole(&journal), Err(Error::Damaged { .. })));
     }

@@ -79,7 +79,7 @@ async fn a_page_reads_few_packs_even_if_nothing_matches() {
     let (runs, next) = archive.list(listing).await.unwrap();
     assert!(runs.is_empty() && next.is_some());
     assert_eq!(archive.reader.counts().reads, 2 * DIRECTORIES_MAX as u64);
-    // The catalogue rules out the other packs.
+    // The pack index rules out the other packs.
     let one = pages(&archive, &has(Column::WorkflowId, "order-3"), 10).await.unwrap();
     assert_eq!(one.concat(), [3]);
     assert_eq!(archive.reader.counts().reads, 2 * DIRECTORIES_MAX as u64 + 2);

@@ -23,6 +23,31 @@ pub enum Credentials {
     Instance,
 }
 
+/// Why there are no keys.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum CredentialsError {
+    #[error("a profile needs --cold-credentials FILE")]
+    ProfileWithoutFile,
+    #[error(
+        "{0}. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --cold-credentials with a file, \
+         or with `instance` for the role of this machine"
+    )]
+    Environment(KeyError),
+    #[error("the credentials file {file} cannot be read: {cause}")]
+    Unreadable { file: PathBuf, cause: std::io::Error },
+    #[error("in the credentials file {file}, for the profile `{profile}`, {cause}")]
+    File { file: PathBuf, profile: String, cause: KeyError },
+}
+
+/// What is wrong with the variable of this name.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum KeyError {
+    #[error("{0} is not set")]
+    Unset(&'static str),
+    #[error("{0} has a character that no key has")]
+    InvalidCharacter(&'static str),
+}
+
 impl FromStr for Credentials {
     type Err = String;
 
@@ -55,7 +80,7 @@ impl Credentials {
         &self,
         profile: Option<&str>,
         variables: Variables<'_>,
-    ) -> Result<Option<AwsCredentialProvider>, String> {
+    ) -> Result<Option<AwsCredentialProvider>, CredentialsError> {
         match self {
             Self::File(path) => {
                 let profile = profile.map(str::to_owned).or_else(|| variables("AWS_PROFILE"));
@@ -63,28 +88,25 @@ impl Credentials {
                 let last = Mutex::new(Arc::new(read(path, &profile)?));
                 Ok(Some(Arc::new(KeyFile { path: path.clone(), profile, last })))
             }
-            _ if profile.is_some() => Err("a profile needs --cold-credentials FILE".to_owned()),
+            _ if profile.is_some() => Err(CredentialsError::ProfileWithoutFile),
             Self::Instance => Ok(None),
             Self::Env => match keys(variables) {
                 Ok(keys) => Ok(Some(Arc::new(StaticCredentialProvider::new(keys)))),
-                Err(why) => Err(format!(
-                    "{why}. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --cold-credentials with a file, \
-                     or with `instance` for the role of this machine"
-                )),
+                Err(cause) => Err(CredentialsError::Environment(cause)),
             },
         }
     }
 }
 
-fn keys(variables: Variables<'_>) -> Result<AwsCredential, String> {
-    let optional = |name: &str| match variables(name).map(|value| value.trim().to_owned()) {
+fn keys(variables: Variables<'_>) -> Result<AwsCredential, KeyError> {
+    let optional = |name: &'static str| match variables(name).map(|value| value.trim().to_owned()) {
         // They become a header.
         Some(value) if !value.bytes().all(|byte| byte.is_ascii_graphic() || byte == b' ') => {
-            Err(format!("{name} has a character that no key has"))
+            Err(KeyError::InvalidCharacter(name))
         }
         value => Ok(value.filter(|value| !value.is_empty())),
     };
-    let needed = |name: &str| optional(name)?.ok_or_else(|| format!("{name} is not set"));
+    let needed = |name: &'static str| optional(name)?.ok_or(KeyError::Unset(name));
     Ok(AwsCredential {
         key_id: needed("AWS_ACCESS_KEY_ID")?,
         secret_key: needed("AWS_SECRET_ACCESS_KEY")?,
@@ -92,12 +114,13 @@ fn keys(variables: Variables<'_>) -> Result<AwsCredential, String> {
     })
 }
 
-fn read(path: &Path, profile: &str) -> Result<AwsCredential, String> {
-    let file = path.display();
+fn read(path: &Path, profile: &str) -> Result<AwsCredential, CredentialsError> {
     let text = std::fs::read_to_string(path)
-        .map_err(|error| format!("the credentials file {file} cannot be read: {error}"))?;
-    keys(&|name| setting(&text, profile, name)).map_err(|why| {
-        format!("in the credentials file {file}, for the profile `{profile}`, {why}")
+        .map_err(|cause| CredentialsError::Unreadable { file: path.into(), cause })?;
+    keys(&|name| setting(&text, profile, name)).map_err(|cause| CredentialsError::File {
+        file: path.into(),
+        profile: profile.to_owned(),
+        cause,
     })
 }
 

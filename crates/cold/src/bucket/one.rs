@@ -20,7 +20,7 @@ use crate::format::{Damage, Folder, Object, PackName};
 /// A caller waits for a read, and SDKs give a call ten seconds.
 const READ_TIME: Duration = Duration::from_secs(5);
 const OTHER_TIME: Duration = Duration::from_secs(30);
-/// A request gets one more second for so many bytes.
+/// A request gets one more second for this many bytes.
 const BYTES_PER_SECOND_MIN: u64 = 256 << 10;
 /// The name of the object that says which database owns the bucket.
 const OWNER: &str = "owner";
@@ -47,7 +47,7 @@ impl Bucket {
         url: &BucketUrl,
         credentials: &Credentials,
         variables: Variables<'_>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, s3::S3Error> {
         let (objects, versions) = match &url.0 {
             Location::Folder(root) => (Objects::Folder(root.clone()), None),
             Location::S3(url) => {

@@ -13,6 +13,7 @@ use object_store::client::{
 use object_store::prefix::PrefixStore;
 use object_store::{BackoffConfig, ClientOptions, ObjectStore, RetryConfig};
 
+use super::credentials::CredentialsError;
 use super::url::{S3Url, endpoint, is_name};
 use super::versions::Versions;
 use super::{Credentials, OBJECT_BYTES_MAX, Variables};
@@ -30,11 +31,26 @@ const ROLE: [&str; 7] = [
     "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
 ];
 
+/// Why a URL, the credentials and the variables give no client.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum S3Error {
+    #[error("{variable} is not the name of a region")]
+    InvalidRegion { variable: &'static str },
+    #[error("{variable} {rule}")]
+    InvalidEndpoint { variable: &'static str, rule: &'static str },
+    #[error("{0} is no valid address")]
+    InvalidAddress(String),
+    #[error(transparent)]
+    Credentials(#[from] CredentialsError),
+    #[error(transparent)]
+    Library(#[from] object_store::Error),
+}
+
 pub(super) fn open(
     url: &S3Url,
     credentials: &Credentials,
     variables: Variables<'_>,
-) -> Result<(Arc<dyn ObjectStore>, Versions), String> {
+) -> Result<(Arc<dyn ObjectStore>, Versions), S3Error> {
     // A reader has another bucket to try or a caller who waits, and the mover tries again anyway.
     let backoff = BackoffConfig { max_backoff: Duration::from_millis(300), ..Default::default() };
     let retry = RetryConfig { backoff, max_retries: 2, retry_timeout: Duration::from_secs(30) };
@@ -65,25 +81,27 @@ pub(super) fn open(
     if setting(AmazonS3ConfigKey::VirtualHostedStyleRequest) != "true" {
         root = format!("{}/{}", root.trim_end_matches('/'), url.bucket);
     }
-    let bucket = builder.build().map_err(|error| error.to_string())?;
+    let bucket = builder.build()?;
     let (client, keys) = (HttpClient::new(web), Arc::clone(bucket.credentials()));
     let versions = Versions { client, keys, region, root, prefix: url.prefix.clone() };
     Ok((Arc::new(PrefixStore::new(bucket, url.prefix.clone())), versions))
 }
 
 /// Where requests go. The URL's parameters count before the environment.
-pub(super) fn address(url: &S3Url, variables: Variables<'_>) -> Result<AmazonS3Builder, String> {
+pub(super) fn address(url: &S3Url, variables: Variables<'_>) -> Result<AmazonS3Builder, S3Error> {
     let first =
         |names: &[&'static str]| names.iter().find_map(|name| Some((*name, variables(name)?)));
     let region = match (&url.region, first(&["AWS_REGION", "AWS_DEFAULT_REGION"])) {
         (Some(region), _) => region.clone(),
         (None, Some((_, region))) if is_name(region.trim()) => region.trim().to_owned(),
-        (None, Some((name, _))) => return Err(format!("{name} is not the name of a region")),
+        (None, Some((name, _))) => return Err(S3Error::InvalidRegion { variable: name }),
         (None, None) => "us-east-1".to_owned(),
     };
     let named = first(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"]);
     let server = match (&url.endpoint, named) {
-        (None, Some((name, text))) => Some(endpoint(&text).map_err(|why| format!("{name} {why}"))?),
+        (None, Some((name, text))) => Some(
+            endpoint(&text).map_err(|rule| S3Error::InvalidEndpoint { variable: name, rule })?,
+        ),
         (server, _) => server.clone(),
     };
     // Amazon prefers the name in the host, but its certificates cover only names without a dot.
@@ -94,7 +112,7 @@ pub(super) fn address(url: &S3Url, variables: Variables<'_>) -> Result<AmazonS3B
     if is_virtual {
         server = server.replacen("://", &format!("://{}.", url.bucket), 1);
     }
-    let server = endpoint(&server).map_err(|_| format!("{server} is no valid address"))?;
+    let server = endpoint(&server).map_err(|_| S3Error::InvalidAddress(server))?;
     Ok(AmazonS3Builder::new()
         .with_bucket_name(&url.bucket)
         .with_region(region)
@@ -117,7 +135,7 @@ impl HttpService for Web {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let (head, body) = request.into_parts();
         let request = http::Request::from_parts(head, Full::new(body.collect().await?.to_bytes()));
-        match self.0.try_fetch(request, OBJECT_BYTES_MAX as usize).await {
+        match self.0.fetch(request, OBJECT_BYTES_MAX as usize).await {
             Ok(response) => Ok(response.map(|body| body.to_bytes().into())),
             Err(error @ SendError::NotSent(_)) => {
                 Err(HttpError::new(HttpErrorKind::Connect, error))

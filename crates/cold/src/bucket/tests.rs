@@ -89,7 +89,7 @@ fn a_wrong_url_is_refused_without_its_secret() {
 fn parameters_count_before_the_environment() {
     let endpoint = |url: &str, all| {
         let BucketUrl(Location::S3(url)) = url.parse().unwrap() else { panic!("{url}") };
-        let builder = s3::address(&url, &variables(all))?;
+        let builder = s3::address(&url, &variables(all)).map_err(|error| error.to_string())?;
         Ok::<_, String>(builder.get_config_value(&AmazonS3ConfigKey::Endpoint).unwrap())
     };
     let set = &[("AWS_ENDPOINT_URL", "http://all/"), ("AWS_ENDPOINT_URL_S3", "http://s3/")];
@@ -118,7 +118,9 @@ fn parameters_count_before_the_environment() {
 fn without_keys_no_bucket_opens() {
     let open = |urls: &[&str], all| {
         let urls: Vec<_> = urls.iter().map(|url| url.parse().unwrap()).collect();
-        Buckets::open_with(&urls, &Credentials::Env, &variables(all)).map(drop)
+        Buckets::open_with(&urls, &Credentials::Env, &variables(all))
+            .map(drop)
+            .map_err(|error| error.to_string())
     };
     assert!(open(&["s3://b"], &[]).unwrap_err().contains("AWS_ACCESS_KEY_ID is not set"));
     let half = open(&["s3://b"], &[("AWS_ACCESS_KEY_ID", "id")]);
@@ -136,10 +138,15 @@ async fn a_file_of_keys_is_read_again_and_may_break_meanwhile() {
     let folder = Scratch::new();
     let file = folder.0.join("keys");
     let open = |profile| Credentials::File(file.clone()).provider(profile, &variables(&[]));
-    assert!(open(None).unwrap_err().contains("cannot be read"));
+    assert!(open(None).unwrap_err().to_string().contains("cannot be read"));
     let profiles = "[default]\naws_access_key_id = a\naws_secret_access_key = b/=\n[far]\r\naws_access_key_id=c\r\n";
     std::fs::write(&file, profiles).unwrap();
-    assert!(open(Some("far")).unwrap_err().contains("`far`, AWS_SECRET_ACCESS_KEY is not set"));
+    assert!(
+        open(Some("far"))
+            .unwrap_err()
+            .to_string()
+            .contains("`far`, AWS_SECRET_ACCESS_KEY is not set")
+    );
     let provider = open(None).unwrap().unwrap();
     let variables =
         "export AWS_ACCESS_KEY_ID='d'\n# AWS_ACCESS_KEY_ID=old\nAWS_SECRET_ACCESS_KEY=\"e\"\n";

@@ -8,8 +8,41 @@ use percent_encoding::percent_decode_str;
 use url::Url;
 
 const FORMS: &str = "a cold store is s3://BUCKET/PREFIX or file:///FOLDER";
-const NO_SECRET: &str = "the URL of a cold store may not have keys: set AWS_ACCESS_KEY_ID and \
-    AWS_SECRET_ACCESS_KEY, or use --cold-credentials FILE";
+
+#[derive(Debug, thiserror::Error)]
+enum UrlError {
+    #[error("{FORMS}")]
+    UnknownForm,
+    #[error("{FORMS}; name another server with s3://BUCKET?endpoint=URL")]
+    WebAddress,
+    #[error(
+        "{0}:// is not supported: {FORMS}; name a service that speaks the protocol of S3 with \
+         s3://BUCKET?endpoint=URL"
+    )]
+    UnsupportedScheme(String),
+    #[error(
+        "the URL of a cold store may not have keys: set AWS_ACCESS_KEY_ID and \
+    AWS_SECRET_ACCESS_KEY, or use --cold-credentials FILE"
+    )]
+    HasKeys,
+    #[error("the URL is not UTF-8; write %25 for a percent sign")]
+    NotUtf8,
+    #[error("a file:// URL has no parameters; write %3F for a question mark")]
+    FolderWithParameters,
+    #[error("the folder is missing: {FORMS}")]
+    NoFolder,
+    #[error(
+        "s3:// must be followed by the name of a bucket, of letters, digits, dots and hyphens; \
+         name a server with s3://BUCKET?endpoint=URL"
+    )]
+    InvalidBucket,
+    #[error("the prefix in a bucket may not have `.`, `..` or control characters")]
+    InvalidPrefix,
+    #[error("the parameter `{name}` {rule}")]
+    InvalidParameter { name: String, rule: &'static str },
+    #[error("the only parameters of s3:// are endpoint, region, profile and style")]
+    UnknownParameter,
+}
 
 /// It is shown in a normal form, which reads back as the same.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,50 +110,46 @@ impl FromStr for BucketUrl {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (scheme, rest) = text.trim().split_once(':').unwrap_or_default();
-        let location = match (scheme.to_ascii_lowercase().as_str(), rest.strip_prefix("//")) {
-            ("file", after_slashes) => Location::Folder(folder(after_slashes.unwrap_or(rest))?),
-            ("s3", Some(rest)) => Location::S3(s3(rest)?),
-            ("http" | "https", Some(_)) => {
-                return Err(format!("{FORMS}; name another server with s3://BUCKET?endpoint=URL"));
-            }
-            (other, Some(_)) if other.len() <= 8 && is_name(other) => {
-                return Err(format!(
-                    "{other}:// is not supported: {FORMS}; name a service that speaks the protocol of S3 with \
-                     s3://BUCKET?endpoint=URL"
-                ));
-            }
-            _ => return Err(FORMS.to_owned()),
-        };
-        Ok(Self(location))
+        location(text).map(Self).map_err(|error| error.to_string())
     }
 }
 
-fn folder(text: &str) -> Result<PathBuf, String> {
+fn location(text: &str) -> Result<Location, UrlError> {
+    let (scheme, rest) = text.trim().split_once(':').unwrap_or_default();
+    match (scheme.to_ascii_lowercase().as_str(), rest.strip_prefix("//")) {
+        ("file", after_slashes) => folder(after_slashes.unwrap_or(rest)).map(Location::Folder),
+        ("s3", Some(rest)) => s3(rest).map(Location::S3),
+        ("http" | "https", Some(_)) => Err(UrlError::WebAddress),
+        (other, Some(_)) if other.len() <= 8 && is_name(other) => {
+            Err(UrlError::UnsupportedScheme(other.to_owned()))
+        }
+        _ => Err(UrlError::UnknownForm),
+    }
+}
+
+fn folder(text: &str) -> Result<PathBuf, UrlError> {
     refuse_keys(text)?;
     if text.contains('?') {
-        return Err("a file:// URL has no parameters; write %3F for a question mark".to_owned());
+        return Err(UrlError::FolderWithParameters);
     }
     let text = text.strip_prefix("localhost").filter(|rest| rest.starts_with('/')).unwrap_or(text);
     let path = std::path::absolute(decoded(text)?);
-    let path = path.map_err(|_| format!("the folder is missing: {FORMS}"))?;
+    let path = path.map_err(|_| UrlError::NoFolder)?;
     // This drops a slash at the end.
     Ok(path.components().collect())
 }
 
-fn s3(text: &str) -> Result<S3Url, String> {
+fn s3(text: &str) -> Result<S3Url, UrlError> {
     let (path, parameters) = text.split_once('?').unwrap_or((text, ""));
     refuse_keys(path)?;
     let (bucket, prefix) = path.split_once('/').unwrap_or((path, ""));
     if !is_name(bucket) || bucket.starts_with('.') {
-        return Err("s3:// must be followed by the name of a bucket, of letters, digits, dots and hyphens; \
-            name a server with s3://BUCKET?endpoint=URL"
-            .to_owned());
+        return Err(UrlError::InvalidBucket);
     }
     let prefix = decoded(prefix)?;
     let parts: Vec<_> = prefix.split('/').filter(|part| !part.is_empty()).collect();
-    let prefix = object_store::path::Path::parse(parts.join("/"))
-        .map_err(|_| "the prefix in a bucket may not have `.`, `..` or control characters")?;
+    let prefix =
+        object_store::path::Path::parse(parts.join("/")).map_err(|_| UrlError::InvalidPrefix)?;
     let mut url = S3Url { bucket: bucket.to_owned(), prefix, ..S3Url::default() };
     for parameter in parameters.split('&').filter(|parameter| !parameter.is_empty()) {
         let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
@@ -130,8 +159,8 @@ fn s3(text: &str) -> Result<S3Url, String> {
 }
 
 impl S3Url {
-    fn set(&mut self, name: &str, value: String) -> Result<(), String> {
-        let wrong = |why: &str| format!("the parameter `{name}` {why}");
+    fn set(&mut self, name: &str, value: String) -> Result<(), UrlError> {
+        let wrong = |rule| UrlError::InvalidParameter { name: name.to_owned(), rule };
         let (field, value) = match name {
             "endpoint" => (&mut self.endpoint, endpoint(&value).map_err(wrong)?),
             "region" | "profile" if !is_name(&value) => {
@@ -142,13 +171,9 @@ impl S3Url {
             "style" if value == "path" || value == "virtual" => (&mut self.style, value),
             "style" => return Err(wrong("must be `path` or `virtual`")),
             _ if ["key", "secret", "token", "pass"].iter().any(|word| name.contains(word)) => {
-                return Err(NO_SECRET.to_owned());
+                return Err(UrlError::HasKeys);
             }
-            _ => {
-                return Err(
-                    "the only parameters of s3:// are endpoint, region, profile and style".into()
-                );
-            }
+            _ => return Err(UrlError::UnknownParameter),
         };
         field.replace(value).map_or(Ok(()), |_| Err(wrong("is given twice")))
     }
@@ -173,17 +198,15 @@ pub(super) fn is_name(text: &str) -> bool {
 }
 
 /// Finds `KEY:SECRET@`, also if the secret has a slash.
-fn refuse_keys(after_scheme: &str) -> Result<(), String> {
+fn refuse_keys(after_scheme: &str) -> Result<(), UrlError> {
     let first = after_scheme.split('/').next().unwrap_or_default();
     match first.contains(['@', ':']) && after_scheme.contains('@') {
-        true => Err(NO_SECRET.to_owned()),
+        true => Err(UrlError::HasKeys),
         false => Ok(()),
     }
 }
 
-fn decoded(text: &str) -> Result<String, String> {
+fn decoded(text: &str) -> Result<String, UrlError> {
     let decoded = percent_decode_str(text).decode_utf8();
-    decoded
-        .map(String::from)
-        .map_err(|_| "the URL is not UTF-8; write %25 for a percent sign".into())
+    decoded.map(String::from).map_err(|_| UrlError::NotUtf8)
 }

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::{Damage, PackName, Place};
 
-/// A list of archived runs reads whole directories, and the catalogue has four bytes for each run.
+/// A list of archived runs reads whole directories, and the pack index has four bytes for each run.
 pub const PACK_RUNS_MAX: usize = 4096;
 
 #[derive(Debug, Clone, PartialEq)]

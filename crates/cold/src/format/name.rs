@@ -7,7 +7,7 @@ use jiff::civil::Date;
 use jiff::tz::Offset;
 use uuid::Uuid;
 
-/// One generation of a pack. The name follows from a run's key and its pointer, so a reader needs no catalogue.
+/// One generation of a pack. The name follows from a run's key and its pointer, so a reader needs no pack index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PackName {
     pub namespace: Uuid,

@@ -12,7 +12,7 @@ use super::{Damage, Directory, Entry, Index, PackName, Summary, block};
 use crate::error::{ColdError, Fault};
 use crate::work::packing;
 
-/// Records usually become so many times smaller.
+/// Records usually become this many times smaller.
 const COMPRESSION: usize = 4;
 
 /// It was either built here or verified. Cheap to clone.
@@ -72,7 +72,7 @@ impl Object {
         &self.directory.entries
     }
 
-    /// The first revision of its row in the catalogue.
+    /// The first revision of its row in the pack index.
     #[must_use]
     pub fn row(&self, state: PackState, since: i64) -> Pack {
         let PackName { namespace, id, generation } = self.name();

@@ -1,4 +1,4 @@
-//! The body of a pack's row in the catalogue: its generation, and enough to rule out most runs without the bucket.
+//! The body of a pack's row in the pack index: its generation, and enough to rule out most runs without the bucket.
 
 use bytes::Bytes;
 use prost::Message;
@@ -16,7 +16,7 @@ const FILTER_BYTES_MIN: usize = 32;
 pub struct Summary {
     #[prost(uint32, tag = "1")]
     pub generation: u32,
-    /// What the mover and the keeper remember of the pack.
+    /// What the mover and the garbage collector remember of the pack.
     #[prost(bytes = "bytes", tag = "2")]
     pub note: Bytes,
     #[prost(bytes = "vec", tag = "3")]
@@ -32,7 +32,7 @@ pub struct Summary {
 }
 
 impl PackName {
-    /// The generation that the catalogue names.
+    /// The generation that the pack index names.
     #[must_use]
     pub fn of(row: &Pack) -> Self {
         Self { namespace: row.namespace, id: row.id, generation: Summary::of(row).generation }
@@ -89,7 +89,7 @@ impl Summary {
     }
 }
 
-/// The bits of an id in a filter of so many bytes: FNV-1a gives the seed of SplitMix64. Stored rows depend on this.
+/// The bits of an id in a filter of this many bytes: FNV-1a gives the seed of SplitMix64. Stored rows depend on this.
 fn bits(id: &[u8], filter_bytes: usize) -> impl Iterator<Item = (usize, u8)> + use<> {
     let fold = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
     let seed = id.iter().fold(0xcbf2_9ce4_8422_2325, fold);

@@ -42,7 +42,7 @@ async fn a_pack_of_the_first_version_reads_as_a_new_one_does() {
 }
 
 #[tokio::test]
-async fn names_pointers_and_catalogue_rows_keep_their_bytes() {
+async fn names_pointers_and_pack_index_rows_keep_their_bytes() {
     let text = "00000000-0000-0000-0000-00000000000a/2026-01-02/019b7c01-0401-7000-8000-000000000000.1.pack";
     assert_eq!(name().to_string(), text);
     assert_eq!(PackName::parse(text), Some(name()));

@@ -14,9 +14,9 @@ use crate::format::PackName;
 /// Each read holds a connection, and a few megabytes.
 pub(super) const READS_MAX: usize = 16;
 const QUEUE_TIME: Duration = Duration::from_secs(5);
-/// For so long, a bucket that has failed is asked last. Otherwise each read would wait for it.
+/// For this long, a bucket that has failed is asked last. Otherwise each read would wait for it.
 const ASKED_LAST_FOR: Duration = Duration::from_secs(30);
-/// A bucket that has needed so long to fail is not asked for as long again. Each read that waits holds a place among the calls of
+/// A bucket that has needed this long to fail is not asked for as long again. Each read that waits holds a place among the calls of
 /// its namespace.
 const HANGING: Duration = Duration::from_secs(3);
 
@@ -48,12 +48,12 @@ pub(super) struct Source {
     pub(super) counts: Mutex<ReadCounts>,
     permits: Semaphore,
     /// For each bucket.
-    setbacks: Mutex<Vec<Option<Setback>>>,
+    last_errors: Mutex<Vec<Option<LastError>>>,
 }
 
 /// The last read of a bucket has failed, and not because of its object.
 #[derive(Debug, Clone)]
-struct Setback {
+struct LastError {
     at: Instant,
     has_hung: bool,
     error: ColdError,
@@ -61,8 +61,8 @@ struct Setback {
 
 impl Source {
     pub(super) fn new(buckets: Buckets) -> Self {
-        let setbacks = Mutex::new(vec![None; buckets.each().len()]);
-        Self { buckets, counts: Mutex::default(), permits: Semaphore::new(READS_MAX), setbacks }
+        let last_errors = Mutex::new(vec![None; buckets.each().len()]);
+        Self { buckets, counts: Mutex::default(), permits: Semaphore::new(READS_MAX), last_errors }
     }
 
     /// Tries one bucket after the other. `attempt` also decodes, so that a damaged copy is passed over.
@@ -103,9 +103,9 @@ impl Source {
         name: PackName,
         attempt: &Attempt<'a, T>,
     ) -> Result<Read<T>, ColdError> {
-        let setback = lock(&self.setbacks)[number].clone();
-        if let Some(setback) = setback.filter(|it| it.has_hung && it.at.elapsed() < HANGING) {
-            return Err(setback.error);
+        let last_error = lock(&self.last_errors)[number].clone();
+        if let Some(last_error) = last_error.filter(|it| it.has_hung && it.at.elapsed() < HANGING) {
+            return Err(last_error.error);
         }
         let began = Instant::now();
         let read = ask(&self.buckets.each()[number], name, attempt).await;
@@ -115,14 +115,14 @@ impl Source {
         }
         let (at, has_hung) = (Instant::now(), began.elapsed() >= HANGING);
         let error = error.filter(|error| !error.fault.is_loss());
-        lock(&self.setbacks)[number] = error.map(|error| Setback { at, has_hung, error });
+        lock(&self.last_errors)[number] = error.map(|error| LastError { at, has_hung, error });
         read
     }
 
     fn order(&self) -> Vec<usize> {
-        let setbacks = lock(&self.setbacks);
-        let failed_at = |number: &usize| setbacks[*number].as_ref().map(|setback| setback.at);
-        let mut order: Vec<_> = (0..setbacks.len()).collect();
+        let last_errors = lock(&self.last_errors);
+        let failed_at = |number: &usize| last_errors[*number].as_ref().map(|last| last.at);
+        let mut order: Vec<_> = (0..last_errors.len()).collect();
         order.sort_by_key(|number| failed_at(number).filter(|at| at.elapsed() < ASKED_LAST_FOR));
         order
     }

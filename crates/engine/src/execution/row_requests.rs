@@ -1,7 +1,7 @@
 //! Requests to executions that own rows. A request gets a ticket, and its answer comes when the execution has advanced.
 
 use super::Execution;
-use crate::events::event_bus::{self, Surroundings};
+use crate::events::event_bus::{self, BusContext};
 use crate::jobs::api::{Batch, Outcome};
 use crate::owned_rows::{Advanced, Ticket};
 use crate::values::ids::Now;
@@ -37,13 +37,11 @@ impl Execution {
         now: &mut Now,
         commits: (u64, u64),
         is_gone: &dyn Fn(Ticket) -> bool,
-        surroundings: impl FnOnce() -> Surroundings<'s>,
+        context: impl FnOnce() -> BusContext<'s>,
     ) -> Advanced<RowAnswer> {
         match self {
             Self::QueueSet(set) => set.advance(now, commits, is_gone).map(RowAnswer::Jobs),
-            Self::EventBus(bus) => {
-                bus.advance(now, commits, &surroundings()).map(RowAnswer::Events)
-            }
+            Self::EventBus(bus) => bus.advance(now, commits, &context()).map(RowAnswer::Events),
             _ => Advanced::default(),
         }
     }

@@ -9,7 +9,9 @@ use uuid::Uuid;
 
 use super::existing::of_another_kind;
 use super::{Execution, Input, Stub};
-use crate::machine::{Effect, Envelope, JournalError, Kind, Message, NexusCompletion, UpdateStage};
+use crate::machine::{
+    AddressedMessage, Effect, JournalError, Kind, Message, NexusCompletion, UpdateStage,
+};
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 use crate::workflows::workflow::query::{QueryTask, Route};
@@ -147,7 +149,7 @@ impl Input {
 /// Tells the parent of a workflow that its child is deleted. The server sends this if the child's journal cannot be
 /// read.
 pub fn child_deleted(namespace_id: Uuid, parent: &str, child: &str) -> Effect {
-    Effect::Send(Envelope {
+    Effect::Send(AddressedMessage {
         // The child no longer exists when the answer comes, so the number does not matter.
         seq: 0,
         namespace_id,

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use prose::counted;
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason, Text};
+use text::counted;
 
-use super::around::{Queue, Surroundings};
 use super::attempt::{Attempt, Gone};
+use super::context::{ExplainContext, Queue};
 use super::queue_name::QueueName;
 use super::words::{Target, Words, say};
 use super::workflow::{Activity, Fault, FaultKind, Workflow};
@@ -24,8 +24,8 @@ fn retry(activity: &Activity) -> Action {
 }
 
 /// Activities in trouble, the worst first. Those with the same trouble are one finding.
-pub(super) fn troubled(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
-    let in_trouble = |activity| Some((activity, trouble(activity, around)?));
+pub(super) fn troubled(workflow: &Workflow, context: &ExplainContext) -> Vec<Finding> {
+    let in_trouble = |activity| Some((activity, trouble(activity, context)?));
     let mut found: Vec<_> = workflow.activities.iter().filter_map(in_trouble).collect();
     found.sort_by_key(|(_, finding)| urgency(finding));
     let mut different: Vec<(&Activity, Finding, usize)> = Vec::new();
@@ -59,21 +59,21 @@ const SHOWN_MAX: usize = 3;
 /// An attempt that still sends heartbeats after this time does better than those that failed.
 pub(super) const RECOVERED_AFTER: Duration = Duration::from_secs(10);
 
-pub(super) fn trouble(activity: &Activity, around: &Surroundings) -> Option<Finding> {
+pub(super) fn trouble(activity: &Activity, context: &ExplainContext) -> Option<Finding> {
     paused(activity)
         .or_else(|| {
-            waits_for_job(activity, around)
+            waits_for_job(activity, context)
                 .filter(|it| matches!(it.condition, Condition::Stuck | Condition::Retrying))
         })
-        .or_else(|| worker_gone(activity, around))
-        .or_else(|| waits_for_worker(activity, around))
-        .or_else(|| fails(activity, around))
+        .or_else(|| worker_gone(activity, context))
+        .or_else(|| waits_for_worker(activity, context))
+        .or_else(|| fails(activity, context))
 }
 
 /// An activity that runs as a job has the explanation of that job.
-fn waits_for_job(activity: &Activity, around: &Surroundings) -> Option<Finding> {
+fn waits_for_job(activity: &Activity, context: &ExplainContext) -> Option<Finding> {
     let job = activity.job.as_ref()?;
-    let why = around
+    let why = context
         .jobs
         .get(&job.id)
         .filter(|why| !matches!(why.condition(), Condition::Completed | Condition::Failed))?;
@@ -117,17 +117,17 @@ const LONG: Duration = Duration::from_secs(60);
 const ON_ITS_WAY: Duration = Duration::from_secs(5);
 
 /// A worker took the activity, and its connection is gone.
-fn worker_gone(activity: &Activity, around: &Surroundings) -> Option<Finding> {
+fn worker_gone(activity: &Activity, context: &ExplainContext) -> Option<Finding> {
     let (worker, _) = activity.started.as_ref()?;
     let name = QueueName::activity(&activity.task_queue);
-    let queue = around.queue(&name)?;
-    let (seen, known) = match Attempt::of(activity)?.gone(around)? {
+    let queue = context.queue(&name)?;
+    let (seen, known) = match Attempt::of(activity)?.gone(context)? {
         Gone::Disconnected(at) => (at, "The worker's connection is closed.".to_owned()),
         Gone::NotBack(at) => (
             at,
             format!(
                 "The worker has not polled since {}. It is gone, or all its slots are in use.",
-                around.began("the server restarted")
+                context.began("the server restarted")
             ),
         ),
     };
@@ -178,19 +178,19 @@ fn worker_gone(activity: &Activity, around: &Surroundings) -> Option<Finding> {
     Some(finding.can(sooner, change(activity, "start_to_close_timeout")))
 }
 
-fn waits_for_worker(activity: &Activity, around: &Surroundings) -> Option<Finding> {
-    if activity.started.is_some() || activity.scheduled > around.now {
+fn waits_for_worker(activity: &Activity, context: &ExplainContext) -> Option<Finding> {
+    if activity.started.is_some() || activity.scheduled > context.now {
         return None;
     }
     let name = QueueName::activity(&activity.task_queue);
-    let queue = around.queue(&name)?;
+    let queue = context.queue(&name)?;
     let waiting = queue::Waiting {
         what: named(activity),
         since: activity.scheduled,
         moves: action(ActionKind::ChangeActivityOptions, &activity.id),
     };
-    let found = queue::without_worker(&name, queue, around, &waiting)?;
-    if sdks::session::is_internal_activity(&activity.kind) {
+    let found = queue::without_worker(&name, queue, context, &waiting)?;
+    if sdk_failures::session::is_internal_activity(&activity.kind) {
         return Some(found);
     }
     let waits = named(activity).text(" waits for it");
@@ -220,7 +220,7 @@ pub(super) fn condition(failures: i32) -> Condition {
     if failures >= STUCK_AFTER { Condition::Stuck } else { Condition::Retrying }
 }
 
-fn fails(activity: &Activity, around: &Surroundings) -> Option<Finding> {
+fn fails(activity: &Activity, context: &ExplainContext) -> Option<Finding> {
     let failures = activity.attempt - 1;
     if has_recovered(activity) {
         return None;
@@ -230,7 +230,7 @@ fn fails(activity: &Activity, around: &Surroundings) -> Option<Finding> {
     let attempts = counted(usize::try_from(failures).unwrap_or(1), "attempt");
     let sentence = failed(activity, fault, failures).strong();
     let sentence = sentence.text(format!(" {attempts} since ")).time(activity.first_scheduled);
-    let waits = activity.started.is_none() && activity.scheduled > around.now;
+    let waits = activity.started.is_none() && activity.scheduled > context.now;
     let sentence = match (waits, &activity.started) {
         (true, _) => sentence.text(", the next at ").time(activity.scheduled),
         (false, Some((worker, _))) => sentence.text("; the next one runs on ").code(&**worker),
@@ -246,7 +246,7 @@ fn fails(activity: &Activity, around: &Surroundings) -> Option<Finding> {
     let known = fault.cause.as_ref().map(|cause| say("The cause: ").code(cause).text("."));
     let finding = finding.know(Level::Info, known).know(Level::Warning, last_attempts(activity));
     let name = QueueName::activity(&activity.task_queue);
-    let finding = match around.queue(&name).map_or(0, Queue::workers) {
+    let finding = match context.queue(&name).map_or(0, Queue::workers) {
         0 => finding,
         workers => {
             let known = queue::polled_by(workers, &name).text(": the workers are there.");
@@ -310,7 +310,7 @@ fn remedy(finding: Finding, activity: &Activity, fault: &Fault) -> Finding {
             say("Does it need longer?").strong().text(format!(" Raise its {limit} timeout."));
         (words, change(activity, option))
     };
-    let look = " at what it waits for, and whether its worker was stopped.";
+    let advice = " at what it waits for, and whether its worker was stopped.";
     match fault.kind {
         FaultKind::UnknownType => finding
             .know(Level::Info, say("The worker said: ").code(&fault.text))
@@ -319,13 +319,13 @@ fn remedy(finding: Finding, activity: &Activity, fault: &Fault) -> Finding {
                  its attempts keep the old name. The steps that these undo run again.")),
         FaultKind::NoResult(_) => {
             let (words, action) = longer("start-to-close", "start_to_close_timeout");
-            finding.todo(say("Look").strong().text(look)).can(words, action)
+            finding.todo(say("Look").strong().text(advice)).can(words, action)
         }
         FaultKind::NoHeartbeat(_) => {
             let (words, action) = longer("heartbeat", "heartbeat_timeout");
             let sends = say("Does its code send heartbeats?").strong().text(" With a heartbeat timeout, it must.");
             let finding = if activity.heartbeat.is_none() { finding.todo(sends) } else { finding };
-            finding.todo(say("Look").strong().text(look)).can(words, action)
+            finding.todo(say("Look").strong().text(advice)).can(words, action)
         }
         FaultKind::Error => {
             let fix = say("Fix the cause of ").code(&fault.text).text(".").strong();
@@ -356,15 +356,15 @@ fn others_wait(count: usize) -> String {
 }
 
 /// Activities that run or wait for their turn.
-pub(super) fn in_turn(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
-    let activities = || workflow.activities.iter().filter(|a| trouble(a, around).is_none());
-    if let Some(found) = activities().find_map(|activity| waits_for_job(activity, around)) {
+pub(super) fn in_turn(workflow: &Workflow, context: &ExplainContext) -> Option<Finding> {
+    let activities = || workflow.activities.iter().filter(|a| trouble(a, context).is_none());
+    if let Some(found) = activities().find_map(|activity| waits_for_job(activity, context)) {
         return Some(found);
     }
     let running = activities().find(|activity| activity.started.is_some());
     if let Some(activity) = running {
-        let waits = |it: &&Activity| it.started.is_none() && it.scheduled <= around.now;
-        let finding = runs(activity, workflow.activity_count, around);
+        let waits = |it: &&Activity| it.started.is_none() && it.scheduled <= context.now;
+        let finding = runs(activity, workflow.activity_count, context);
         return Some(match activities().filter(waits).count() {
             0 => finding,
             count => {
@@ -379,8 +379,8 @@ pub(super) fn in_turn(workflow: &Workflow, around: &Surroundings) -> Option<Find
         return Some(found);
     }
     let name = QueueName::activity(&waiting.task_queue);
-    let queue = around.queue(&name);
-    let waits = queue.and_then(|q| queue::in_turn(&name, q, around.now, waiting.scheduled));
+    let queue = context.queue(&name);
+    let waits = queue.and_then(|q| queue::in_turn(&name, q, context.now, waiting.scheduled));
     let found = waits.unwrap_or_else(|| {
         let sentence = named(waiting).text(" is about to run on a worker.").strong();
         Finding::new(Condition::Running, Reason::ActivityRuns, sentence)
@@ -389,13 +389,13 @@ pub(super) fn in_turn(workflow: &Workflow, around: &Surroundings) -> Option<Find
     Some(found.step(&waiting.kind, detail))
 }
 
-pub(super) fn runs(activity: &Activity, count: usize, around: &Surroundings) -> Finding {
+pub(super) fn runs(activity: &Activity, count: usize, context: &ExplainContext) -> Finding {
     let since = activity.started.as_ref().map_or(activity.scheduled, |(_, since)| *since);
     let sentence = named(activity).text(" has been running since ").time(since).strong();
     let sentence = match activity.heartbeat {
         Some(at) => {
             let sentence =
-                sentence.text("; last heartbeat ").span(around.now.since(at)).text(" ago");
+                sentence.text("; last heartbeat ").span(context.now.since(at)).text(" ago");
             match &activity.progress {
                 Some(progress) => sentence.text(", with ").code(progress),
                 None => sentence,
@@ -413,19 +413,20 @@ pub(super) fn runs(activity: &Activity, count: usize, around: &Surroundings) -> 
         None => finding,
     };
     let worker = activity.started.as_ref().map_or("", |(worker, _)| worker);
-    let finding = match around.is_connected(worker, since) {
-        true if around.is_stopping(worker, since) => {
+    let finding = match context.is_connected(worker, since) {
+        true if context.is_stopping(worker, since) => {
             let known =
                 say("The worker ").code(worker).text(" is shutting down, and may still finish it.");
             finding.know(Level::Warning, known)
         }
         true => finding.know(Level::Ok, say("The worker ").code(worker).text(" is connected.")),
         // A worker whose slots are all in use does not poll.
-        false if !worker.is_empty() && since < around.server_started => {
-            let known = say("The worker ")
-                .code(worker)
-                .text(format!(" has not polled since {}, at ", around.began("the server started")));
-            let known = known.time(around.server_started).text(". It may be busy, or gone.");
+        false if !worker.is_empty() && since < context.server_started => {
+            let known = say("The worker ").code(worker).text(format!(
+                " has not polled since {}, at ",
+                context.began("the server started")
+            ));
+            let known = known.time(context.server_started).text(". It may be busy, or gone.");
             finding.know(Level::Warning, known)
         }
         false => finding,
@@ -433,14 +434,14 @@ pub(super) fn runs(activity: &Activity, count: usize, around: &Surroundings) -> 
     let times_out =
         activity.times_out.map(|at| say("This attempt times out at ").time(at).text("."));
     let finding = finding.know(Level::Info, times_out);
-    let restarted = around.server_started;
+    let restarted = context.server_started;
     let may_be_lost = since < restarted && restarted.since(since) < ON_ITS_WAY;
-    let is_silent = activity.heartbeat.is_none_or(|at| at < around.server_started);
+    let is_silent = activity.heartbeat.is_none_or(|at| at < context.server_started);
     let finding = match may_be_lost && is_silent {
         true => finding
             .know(
                 Level::Warning,
-                say(if around.has_lost_node {
+                say(if context.has_lost_node {
                     "The cluster lost a node"
                 } else {
                     "The server restarted"
@@ -452,7 +453,7 @@ pub(super) fn runs(activity: &Activity, count: usize, around: &Surroundings) -> 
                 change(activity, "start_to_close_timeout"),
             ),
         // It may hang, or just take this long.
-        false if activity.heartbeat.is_none() && around.now.since(since) >= LONG => {
+        false if activity.heartbeat.is_none() && context.now.since(since) >= LONG => {
             let known =
                 "It has sent no heartbeat, so the server does not know whether it progresses.";
             let finding = finding.know(Level::Info, say(known));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::around::{Queue, Surroundings};
+use super::context::{ExplainContext, Queue};
 use super::queue_name::QueueName;
 use super::workflow::{Activity, LOOKED_AT_MAX};
 use crate::machine::job_queue;
@@ -70,31 +70,31 @@ impl Attempt {
 
     /// What [`Self::lost_since`] must know about this attempt, and about all others of the same worker and task queue.
     /// `pollers` has the workers that poll the task queue for any kind of tasks.
-    pub fn surroundings(&self, pollers: &Presence, server: &Surroundings) -> Surroundings {
+    pub fn context(&self, pollers: &Presence, server: &ExplainContext) -> ExplainContext {
         let known = pollers.workers.iter().chain(&pollers.last_worker);
         let others = known.filter(|it| *it.identity == *self.worker).cloned().collect();
         let queue = (QueueName::activity(&self.task_queue), Queue { others, ..Queue::default() });
-        Surroundings { queues: [queue].into(), ..server.clone() }
+        ExplainContext { queues: [queue].into(), ..server.clone() }
     }
 
     /// When the server last heard of its worker, if this worker is gone.
-    pub fn lost_since(&self, around: &Surroundings) -> Option<Timestamp> {
-        self.gone(around).map(|(Gone::Disconnected(at) | Gone::NotBack(at))| at)
+    pub fn lost_since(&self, context: &ExplainContext) -> Option<Timestamp> {
+        self.gone(context).map(|(Gone::Disconnected(at) | Gone::NotBack(at))| at)
     }
 
-    pub(super) fn gone(&self, around: &Surroundings) -> Option<Gone> {
-        if around.is_connected(&self.worker, self.started) {
+    pub(super) fn gone(&self, context: &ExplainContext) -> Option<Gone> {
+        if context.is_connected(&self.worker, self.started) {
             return None;
         }
         let (gone, since): (fn(Timestamp) -> Gone, _) =
-            match around.left(&self.worker, self.started) {
+            match context.left(&self.worker, self.started) {
                 Some(left) => (Gone::Disconnected, left),
-                None if around.has_just_started() => return None,
-                None => (Gone::NotBack, around.server_started),
+                None if context.has_just_started() => return None,
+                None => (Gone::NotBack, context.server_started),
             };
         // Heartbeats may come over another connection, or from another process.
         match self.heartbeat.filter(|at| *at > since) {
-            Some(at) if around.now.since(at) < HEARTBEATS_EVERY => None,
+            Some(at) if context.now.since(at) < HEARTBEATS_EVERY => None,
             later => Some(gone(later.unwrap_or(since))),
         }
     }

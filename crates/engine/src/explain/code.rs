@@ -1,11 +1,11 @@
 //! The workflow's code: does a worker run it, and does it fail?
 
-use prose::counted;
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason};
 use proto::temporal::api::failure::v1::Failure;
-use sdks::{failure, said, small};
+use sdk_failures::{failure, said, small};
+use text::counted;
 
-use super::around::{Queue, Surroundings};
+use super::context::{ExplainContext, Queue};
 use super::words::{Target, Words, error_in_code, say};
 use super::workflow::{NORMAL_TIME, Task, Workflow};
 use super::{Finding, action, queue, step};
@@ -14,19 +14,19 @@ use crate::values::time::Timestamp;
 use crate::workflows::workflow::state::Problem;
 use crate::workflows::workflow::{helps_to_wait, task_problem};
 
-pub(super) fn code(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
+pub(super) fn code(workflow: &Workflow, context: &ExplainContext) -> Option<Finding> {
     let task = workflow.task.as_ref()?;
     let name = workflow.queue_name();
-    let waits = around.queue(&name).filter(|_| task.started.is_none());
+    let waits = context.queue(&name).filter(|_| task.started.is_none());
     let waiting = queue::Waiting { what: say("It"), since: task.scheduled, moves: anew(workflow) };
-    let no_worker = waits.and_then(|queue| queue::without_worker(&name, queue, around, &waiting));
+    let no_worker = waits.and_then(|queue| queue::without_worker(&name, queue, context, &waiting));
     let has_died = workflow.problem.as_ref().is_some_and(is_unanswered);
-    let no_worker = no_worker.map(|found| step::without_worker(found, has_died, around));
+    let no_worker = no_worker.map(|found| step::without_worker(found, has_died, context));
     let failing =
-        failing(workflow, task, around).filter(|_| !is_taken_over(workflow, task, around));
+        failing(workflow, task, context).filter(|_| !is_taken_over(workflow, task, context));
     let failing =
-        failing.map(|failing| with_other_input(without_signal(failing, around), workflow));
-    let of_step = step::runs(task, around);
+        failing.map(|failing| with_other_input(without_signal(failing, context), workflow));
+    let of_step = step::runs(task, context);
     match (no_worker, failing) {
         (Some(no_worker), Some(failing)) => {
             // Without a worker, the old error may be mended already. A timeout is no news: the worker has left.
@@ -41,8 +41,8 @@ pub(super) fn code(workflow: &Workflow, around: &Surroundings) -> Option<Finding
         (Some(found), None) | (None, Some(found)) => Some(found),
         (None, None) if of_step.is_some() => of_step,
         (None, None) => match &task.started {
-            Some((worker, since)) if task.is_long(around.now) => {
-                Some(runs(worker, *since, task, around))
+            Some((worker, since)) if task.is_long(context.now) => {
+                Some(runs(worker, *since, task, context))
             }
             Some(_) => Some(Finding::new(
                 Condition::Running,
@@ -51,10 +51,10 @@ pub(super) fn code(workflow: &Workflow, around: &Surroundings) -> Option<Finding
             )),
             None => {
                 let waits = waits.and_then(|queue| {
-                    let cached = in_cache(workflow, task, queue, around);
-                    cached.or_else(|| queue::in_turn(&name, queue, around.now, task.scheduled))
+                    let cached = in_cache(workflow, task, queue, context);
+                    cached.or_else(|| queue::in_turn(&name, queue, context.now, task.scheduled))
                 });
-                let died = step::died(1, around).filter(|_| has_died);
+                let died = step::died(1, context).filter(|_| has_died);
                 waits.or(died).or_else(|| {
                     let sentence = say("Its code is about to run on a worker.").strong();
                     Some(Finding::new(Condition::Running, Reason::WorkflowCodeRuns, sentence))
@@ -84,22 +84,28 @@ fn is_unanswered(problem: &Problem) -> bool {
 }
 
 /// Whether a connected worker runs the task after one timeout. Most likely the worker before has crashed.
-fn is_taken_over(workflow: &Workflow, task: &Task, around: &Surroundings) -> bool {
+fn is_taken_over(workflow: &Workflow, task: &Task, context: &ExplainContext) -> bool {
     let timed_out = workflow
         .problem
         .as_ref()
         .is_some_and(|problem| problem.failure.is_none() && problem.failures(task.attempt) == 1);
-    let runs = task.started.as_ref().is_some_and(|(worker, at)| around.is_connected(worker, *at));
+    let runs = task.started.as_ref().is_some_and(|(worker, at)| context.is_connected(worker, *at));
     timed_out && runs
 }
 
 /// The workflow waits, and a query has shown that its next workflow task will fail.
-pub(super) fn cannot_replay(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
-    let message = around.query_error.as_deref()?;
+pub(super) fn cannot_replay(workflow: &Workflow, context: &ExplainContext) -> Option<Finding> {
+    let message = context.query_error.as_deref()?;
     let finding = if said::is_mismatch(message) {
-        mismatch(Condition::Stuck, workflow, message, Words::default(), around.recent.has_steps())
+        mismatch(Condition::Stuck, workflow, message, Words::default(), context.recent.has_steps())
     } else if said::is_unknown_workflow(message) {
-        unknown_type(workflow, message, around.recent.has_steps())
+        unknown_type(workflow, message, context.recent.has_steps())
+    } else if context.recent.has_steps() {
+        // The small SDK fails this query only if the run has a fault.
+        let sentence = say("Its code cannot go on: ").code(first_line(message)).text(".").strong();
+        Finding::new(Condition::Stuck, Reason::WorkflowCodeFails, sentence)
+            .todo(say("Fix the code, and restart its workers.").strong())
+            .step("Workflow code", first_line(message))
     } else {
         return None;
     };
@@ -124,10 +130,10 @@ fn in_cache(
     workflow: &Workflow,
     task: &Task,
     queue: &Queue,
-    around: &Surroundings,
+    context: &ExplainContext,
 ) -> Option<Finding> {
-    let (_, until) = task.sticky.as_ref().filter(|_| around.sticky.stats.backlog_count > 0)?;
-    let worker = around.sticky.last_worker.as_ref()?;
+    let (_, until) = task.sticky.as_ref().filter(|_| context.sticky.stats.backlog_count > 0)?;
+    let worker = context.sticky.last_worker.as_ref()?;
     let name = workflow.queue_name();
     let sentence = say("It waits for the worker ").code(&worker.identity);
     let (condition, reason, sentence, known) = match worker.is_connected() {
@@ -135,7 +141,7 @@ fn in_cache(
             let known = (Level::Warning, "The worker's connection is closed.");
             (Condition::Retrying, Reason::NoWorker, sentence.text(", which has gone."), known)
         }
-        true if around.now.since(task.scheduled) < NORMAL_TIME => return None,
+        true if context.now.since(task.scheduled) < NORMAL_TIME => return None,
         true => {
             let known = (Level::Info, "The worker is connected. It may be busy.");
             let sentence = sentence.text(", which has not asked for the task yet.");
@@ -156,9 +162,9 @@ fn in_cache(
     )
 }
 
-fn runs(worker: &str, since: Timestamp, task: &Task, around: &Surroundings) -> Finding {
+fn runs(worker: &str, since: Timestamp, task: &Task, context: &ExplainContext) -> Finding {
     let again = since.after(task.timeout);
-    if around.left(worker, since).is_some() {
+    if context.left(worker, since).is_some() {
         let sentence =
             say("Its code was running on ").code(worker).text(", which has gone.").strong();
         let sentence = sentence.text(" Another worker gets it at ").time(again).text(".");
@@ -185,7 +191,7 @@ fn runs(worker: &str, since: Timestamp, task: &Task, around: &Surroundings) -> F
     let sentence = sentence.text(".").strong();
     let sentence = sentence.text(" That is long: it may be blocked, or run a local activity.");
     let finding = Finding::new(Condition::Running, Reason::WorkflowCodeRuns, sentence);
-    let finding = match around.is_connected(worker, since) {
+    let finding = match context.is_connected(worker, since) {
         true => finding.know(Level::Ok, say("The worker is connected.")),
         false => finding,
     };
@@ -197,7 +203,7 @@ fn runs(worker: &str, since: Timestamp, task: &Task, around: &Surroundings) -> F
 }
 
 /// Its workflow task fails again and again.
-fn failing(workflow: &Workflow, task: &Task, around: &Surroundings) -> Option<Finding> {
+fn failing(workflow: &Workflow, task: &Task, context: &ExplainContext) -> Option<Finding> {
     let problem = workflow.problem.as_ref()?;
     let failures = problem.failures(task.attempt);
     if failures < 1 {
@@ -214,7 +220,7 @@ fn failing(workflow: &Workflow, task: &Task, around: &Surroundings) -> Option<Fi
     let finding = match (reason, &problem.failure) {
         (Reason::WorkflowCodeTimesOut, Some(failure)) => blocked(condition, failure, tail),
         (Reason::WorkflowCodeTimesOut, None) => {
-            step::died(failures, around).unwrap_or_else(|| timed_out(condition, failures))
+            step::died(failures, context).unwrap_or_else(|| timed_out(condition, failures))
         }
         (Reason::Nondeterminism, _) => mismatch(condition, workflow, message, tail, is_small_sdk),
         (Reason::UnknownWorkflowType, _) => unknown_type(workflow, message, is_small_sdk),
@@ -238,8 +244,8 @@ fn failing(workflow: &Workflow, task: &Task, around: &Surroundings) -> Option<Fi
 }
 
 /// A signal may have brought what the code cannot handle. Then the workflow can go on without it.
-fn without_signal(failing: Finding, around: &Surroundings) -> Finding {
-    let Some(signal) = &around.recent.unhandled else { return failing };
+fn without_signal(failing: Finding, context: &ExplainContext) -> Finding {
+    let Some(signal) = &context.recent.unhandled else { return failing };
     if failing.reason != Reason::WorkflowCodeFails {
         return failing;
     }
@@ -259,13 +265,7 @@ fn without_signal(failing: Finding, around: &Surroundings) -> Finding {
 
 fn fails(condition: Condition, problem: &Problem, failure: &Failure, tail: Words) -> Finding {
     let text = failure::summary(failure);
-    let fix = match small::is_duplicate_step(failure::origin(failure)) {
-        true => say("Give the second step a name of its own.")
-            .strong()
-            .text(" In a loop, add the index or an id. Keep the names of the steps that have run."),
-        false => say("Deploy a fix.").strong(),
-    };
-    let fix = fix.text(CONTINUES);
+    let fix = remedy(failure);
     let cause = problem.cause.trim_start_matches("WorkflowTaskFailedCause");
     // The server has refused a command.
     if cause.starts_with("Bad")
@@ -281,6 +281,22 @@ fn fails(condition: Condition, problem: &Problem, failure: &Failure, tail: Words
     let finding = Finding::new(condition, Reason::WorkflowCodeFails, sentence);
     let cause = failure::cause(failure).map(|cause| say("The cause: ").code(cause).text("."));
     finding.know(Level::Info, cause).todo(fix).step("Workflow code", text)
+}
+
+fn remedy(failure: &Failure) -> Words {
+    match small::Fault::read(failure::origin(failure)) {
+        Some(small::Fault::DuplicateStep) => say("Give the second step a name of its own.")
+            .strong()
+            .text(" In a loop, add the index or an id. Keep the names of the steps that have run.")
+            .text(CONTINUES),
+        Some(small::Fault::HistoryLimit) => say("Cancel it, so that its code can clean up.")
+            .strong()
+            .text(" Or raise the limit of the history, and restart the workers."),
+        Some(small::Fault::CrashLoop) => say("Find out what ends its workers.")
+            .strong()
+            .text(" Look at their logs and their memory, and deploy a fix."),
+        Some(small::Fault::Deployment) | None => say("Deploy a fix.").strong().text(CONTINUES),
+    }
 }
 
 const CONTINUES: &str = " The workflow then continues by itself.";
@@ -380,8 +396,20 @@ fn mismatch(
             .know(Level::Info, say("The worker said: ").code(first_line(message)));
     let finding = match is_small_sdk {
         true => finding
-            .todo(say("Restore the order and the names of its calls of ").code("ctx").text(".").strong().text(CONTINUES))
-            .todo(say("Do new runs need the change?").strong().text(" This SDK has no patches. Keep the old function until its runs have ended, and give the new one a new name.")),
+            .todo(
+                say("Restore the order and the names of its calls of ")
+                    .code("ctx")
+                    .text(".")
+                    .strong()
+                    .text(CONTINUES),
+            )
+            .todo(
+                say("Do new runs need the change?")
+                    .strong()
+                    .text(" Put it behind ")
+                    .code("ctx.patched")
+                    .text(", and keep the old calls for the old runs."),
+            ),
         false => finding.todo(
             say("Roll back the worker")
                 .strong()

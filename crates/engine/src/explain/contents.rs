@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use prose::size;
 use prost::Message as _;
 use proto::LEFT_OUT_BYTES;
 use proto::steadfast::api::v1::Level;
 use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
-use sdks::step::{Marker, Steps};
+use sdk_failures::step::{Marker, Steps};
+use text::size;
 
 use super::Finding;
 use super::words::{Words, say};
@@ -301,7 +301,7 @@ fn smaller(filler: Filler) -> Words {
 /// Names the setting, if a finding is about a payload that is too large.
 pub(super) fn name_payload_limit(finding: &mut Finding) {
     let texts = finding.evidence.iter().map(|(_, words)| words).chain([&finding.sentence]);
-    if !texts.flat_map(Words::codes).any(sdks::said::is_payload_too_large) {
+    if !texts.flat_map(Words::codes).any(sdk_failures::said::is_payload_too_large) {
         return;
     }
     let raise = say("A payload is too large: raise the server's setting ")

@@ -1,19 +1,19 @@
 //! What a workflow waits for in other places: child workflows and Nexus operations.
 
-use prose::counted;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Reason, Text};
 use proto::temporal::api::common::v1::WorkflowExecution;
+use text::counted;
 
 use super::Finding;
-use super::around::{Endpoint, Surroundings};
+use super::context::{Endpoint, ExplainContext};
 use super::words::{Target, Words, child_link, say, workflow as link};
 use super::workflow::{Child, Operation, Workflow};
 use crate::machine::STUCK_AFTER;
 use crate::workflows::nexus::endpoint::host;
 
 /// The child that matters most: one that is stuck, else the first.
-pub(super) fn children(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
-    let explained = |child: &Child| around.children.get(&child.initiated);
+pub(super) fn children(workflow: &Workflow, context: &ExplainContext) -> Option<Finding> {
+    let explained = |child: &Child| context.children.get(&child.initiated);
     let child = workflow.children.iter().min_by_key(|child| rank(explained(child)))?;
     let waits = if child.is_abandoned { "It may be waiting" } else { "It is waiting" };
     let named = say(waits).text(" for its child ").words(child_link(&child.kind, &child.id, ""));
@@ -86,17 +86,17 @@ fn because(named: Words, workflow: &Workflow, child_id: &str, why: &Explanation)
     Finding { since: why.since.as_ref().map(crate::values::time::Timestamp::from_proto), ..finding }
 }
 
-pub(super) fn nexus_operations(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
+pub(super) fn nexus_operations(workflow: &Workflow, context: &ExplainContext) -> Option<Finding> {
     let operations = &workflow.operations;
-    if let Some(found) = operations.iter().find_map(|operation| no_handler(operation, around)) {
+    if let Some(found) = operations.iter().find_map(|operation| no_handler(operation, context)) {
         return Some(found);
     }
     let failing = operations.iter().filter(|operation| operation.started.is_none());
     let failing = failing.filter(|operation| operation.error.is_some());
     if let Some(operation) = failing.max_by_key(|operation| operation.attempt) {
-        return Some(fails(operation, around));
+        return Some(fails(operation, context));
     }
-    let explained = |operation: &Operation| around.children.get(&operation.event_id);
+    let explained = |operation: &Operation| context.children.get(&operation.event_id);
     let operation = operations.iter().min_by_key(|operation| rank(explained(operation)))?;
     let sentence = say("It is waiting for the Nexus operation ").code(&operation.name);
     let sentence = sentence.text(" of ").code(&operation.endpoint);
@@ -128,11 +128,11 @@ pub(super) fn nexus_operations(workflow: &Workflow, around: &Surroundings) -> Op
 }
 
 /// No worker handles the operations of the endpoint.
-fn no_handler(operation: &Operation, around: &Surroundings) -> Option<Finding> {
+fn no_handler(operation: &Operation, context: &ExplainContext) -> Option<Finding> {
     if operation.started.is_some() {
         return None;
     }
-    let Endpoint::Workers { task_queue, count: 0 } = around.endpoints.get(&operation.endpoint)?
+    let Endpoint::Workers { task_queue, count: 0 } = context.endpoints.get(&operation.endpoint)?
     else {
         return None;
     };
@@ -159,7 +159,7 @@ fn no_handler(operation: &Operation, around: &Surroundings) -> Option<Finding> {
     )
 }
 
-fn fails(operation: &Operation, around: &Surroundings) -> Finding {
+fn fails(operation: &Operation, context: &ExplainContext) -> Finding {
     let error = operation.error.as_deref().unwrap_or_default();
     let stuck = operation.attempt >= STUCK_AFTER;
     let condition = if stuck { Condition::Stuck } else { Condition::Retrying };
@@ -172,7 +172,7 @@ fn fails(operation: &Operation, around: &Surroundings) -> Finding {
         Some(next) => sentence.text(", the next at ").time(next).text("."),
         None => sentence.text("."),
     };
-    let known = match around.endpoints.get(&operation.endpoint) {
+    let known = match context.endpoints.get(&operation.endpoint) {
         // The rest of the URL can have secrets, which the readers of a calling namespace may not see.
         Some(Endpoint::Url(url)) => Some(say("The endpoint's host is ").code(host(url)).text(".")),
         _ => None,

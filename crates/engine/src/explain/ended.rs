@@ -5,10 +5,10 @@ use proto::temporal::api::enums::v1::RetryState;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::history_event::Attributes;
-use sdks::failure;
-use sdks::small::FailedCall;
+use sdk_failures::failure;
+use sdk_failures::small::{CallKind, FailedCall};
 
-use super::around::Surroundings;
+use super::context::ExplainContext;
 use super::words::{Words, child_link, error_in_code, say, workflow as link};
 use super::workflow::Workflow;
 use super::{Finding, action, session};
@@ -16,7 +16,7 @@ use crate::machine::failure::SERVER_IDENTITY;
 use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
 
-pub(super) fn ended(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
+pub(super) fn ended(workflow: &Workflow, context: &ExplainContext) -> Option<Finding> {
     let event = workflow.close.as_ref()?;
     let at = event.event_time.as_ref().map(Timestamp::from_proto).unwrap_or_default();
     let took = at.since(workflow.start_time);
@@ -25,12 +25,14 @@ pub(super) fn ended(workflow: &Workflow, around: &Surroundings) -> Option<Findin
         Attributes::WorkflowExecutionCompletedEventAttributes(_) => {
             Finding::new(Condition::Completed, Reason::Completed, after(say("Completed")))
         }
-        Attributes::WorkflowExecutionFailedEventAttributes(a) => failed(a.failure.as_ref(), around),
-        Attributes::WorkflowExecutionTimedOutEventAttributes(_) => timed_out(workflow, around),
+        Attributes::WorkflowExecutionFailedEventAttributes(a) => {
+            failed(a.failure.as_ref(), context)
+        }
+        Attributes::WorkflowExecutionTimedOutEventAttributes(_) => timed_out(workflow, context),
         Attributes::WorkflowExecutionCanceledEventAttributes(_)
             if workflow.has_canceled_itself() =>
         {
-            let sentence = match session::has_failed(around) {
+            let sentence = match session::has_failed(context) {
                 Some(failed) => failed.text(" Its code then ended as canceled.").strong(),
                 None => after(say("Canceled"))
                     .text(" Nobody asked for that: its own code ended with a cancellation."),
@@ -88,7 +90,7 @@ fn start_again(finding: Finding) -> Finding {
     )
 }
 
-fn failed(failure: Option<&Failure>, around: &Surroundings) -> Finding {
+fn failed(failure: Option<&Failure>, context: &ExplainContext) -> Finding {
     let Some(failure) = failure else {
         let sentence = say("Its code failed without saying why.").strong();
         return start_again(Finding::new(Condition::Failed, Reason::Failed, sentence));
@@ -98,7 +100,7 @@ fn failed(failure: Option<&Failure>, around: &Surroundings) -> Finding {
     let (sentence, step, event) = match of_step.and_then(|link| link.failure_info.as_ref()) {
         Some(FailureInfo::ActivityFailureInfo(activity)) => {
             let kind = activity.activity_type.clone().unwrap_or_default().name;
-            if kind == sdks::session::CREATION_ACTIVITY {
+            if kind == sdk_failures::session::CREATION_ACTIVITY {
                 return start_again(session::failed(activity, &text));
             }
             let sentence = say("The activity ").code(&kind).text(" failed with ").code(&text);
@@ -126,7 +128,7 @@ fn failed(failure: Option<&Failure>, around: &Surroundings) -> Finding {
             (sentence, operation.operation.clone(), operation.scheduled_event_id)
         }
         _ => match of_step.and_then(FailedCall::read) {
-            Some(call) => failed_call(call, &text, around),
+            Some(call) => failed_call(call, &text, context),
             None => (say("Its code failed with ").words(error_in_code(failure)), String::new(), 0),
         },
     };
@@ -149,16 +151,31 @@ fn failed(failure: Option<&Failure>, around: &Surroundings) -> Finding {
     start_again(finding)
 }
 
-/// The sentence about a step or an activity of the small SDK, its name, and its first event.
-fn failed_call(call: FailedCall, error: &str, around: &Surroundings) -> (Words, String, EventId) {
-    let FailedCall { is_step, name } = call;
-    if !is_step {
-        let mut failed = around.recent.steps.iter().flat_map(|steps| &steps.failed_activities);
-        let event = failed.rfind(|(kind, _)| *kind == name).map_or(0, |(_, scheduled)| *scheduled);
-        return (say("The activity ").code(&name).text(" failed with ").code(error), name, event);
-    }
+/// The sentence about a call of the small SDK, its name, and its first event.
+fn failed_call(
+    call: FailedCall,
+    error: &str,
+    context: &ExplainContext,
+) -> (Words, String, EventId) {
+    let FailedCall { kind, name } = call;
+    let steps = context.recent.steps.as_ref();
+    let (subject, begun) = match kind {
+        CallKind::Step => return failed_step(name, error, context),
+        CallKind::Activity => {
+            (say("The activity ").code(&name), steps.map(|it| &it.failed_activities))
+        }
+        CallKind::Child => {
+            (say("Its child ").code(&name).link(link(&name, "")), steps.map(|it| &it.children))
+        }
+    };
+    let last = begun.into_iter().flatten().rfind(|(its, _)| *its == name);
+    let event = last.map_or(0, |(_, event)| *event);
+    (subject.text(" failed with ").code(error), name, event)
+}
+
+fn failed_step(name: String, error: &str, context: &ExplainContext) -> (Words, String, EventId) {
     let step =
-        around.recent.steps.iter().flat_map(|steps| &steps.all).find(|step| step.name == name);
+        context.recent.steps.iter().flat_map(|steps| &steps.all).find(|step| step.name == name);
     let sentence = say("The step ").code(&name).text(" failed with ").code(error);
     let sentence = match step {
         Some(step) if step.attempts_max != Some(step.failures) => {
@@ -172,13 +189,13 @@ fn failed_call(call: FailedCall, error: &str, around: &Surroundings) -> (Words, 
     (sentence, name, step.map_or(0, |step| step.event_id))
 }
 
-fn timed_out(workflow: &Workflow, around: &Surroundings) -> Finding {
+fn timed_out(workflow: &Workflow, context: &ExplainContext) -> Finding {
     let limits = [workflow.run_timeout, workflow.execution_timeout];
     let limit = limits.into_iter().filter(|limit| !limit.is_zero()).min().unwrap_or_default();
     let sentence = say("It exceeded its limit of ").span(limit);
     let running = workflow.activities.iter().find(|activity| activity.started.is_some());
     let pending = running.or(workflow.activities.first());
-    let open = around.recent.steps.iter().flat_map(|steps| &steps.all).find(|step| step.is_open);
+    let open = context.recent.steps.iter().flat_map(|steps| &steps.all).find(|step| step.is_open);
     let (sentence, step) = match (pending, workflow.children.first()) {
         (Some(activity), _) => {
             let doing = if activity.started.is_some() { " was running" } else { " was waiting" };

@@ -1,19 +1,20 @@
 //! Why a function as a whole does not progress, its rows among the problems of a namespace, and what the rules must know about the
-//! surroundings of one of its runs.
+//! context of one of its runs.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use prose::counted;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use proto::steadfast::api::v1::{
     self as api, ActionKind, Condition, EventOutcome, Explanation, HeldBack, Level, Problem, Reason,
 };
+use text::counted;
 
-use super::around::Surroundings;
+use super::context::ExplainContext;
 use super::words::{Target, Words, say};
 use super::{Finding, action, explanation, whole};
 use crate::events::event_bus::read::{Damage, Line};
+use crate::events::functions::event::TIMER;
 use crate::values::time::Timestamp;
 
 /// The overview, the alerts, the metrics and `why` report a failure for this long.
@@ -100,12 +101,12 @@ fn with_verb(count: i64, noun: &str, [one, many]: [&str; 2]) -> String {
 }
 
 /// Explains a function.
-pub fn explain(facts: &Facts, around: &Surroundings) -> Explanation {
+pub fn explain(facts: &Facts, context: &ExplainContext) -> Explanation {
     let rules = [is_gone, paused, troubled, failed, held_back, dropped];
-    let found = whole::refuses_writes(around)
+    let found = whole::refuses_writes(context)
         .into_iter()
         .chain(rules.into_iter().filter_map(|rule| rule(facts)))
-        .chain(some_failed(facts, around.now));
+        .chain(some_failed(facts, context.now));
     explanation(found.chain([is_well(facts)]).collect())
 }
 
@@ -191,12 +192,13 @@ fn failed(Facts { ended, .. }: &Facts) -> Option<Finding> {
     Some(failure(subject, last))
 }
 
-/// The last run has not failed, but other recent ones have.
+/// The last run has not failed, but other recent ones have. For the runs of a cron, a later success ends the problem.
 fn some_failed(Facts { ended, .. }: &Facts, now: Timestamp) -> Option<Finding> {
     let is_recent = |run: &&api::FunctionRun| {
         run.close_time.as_ref().is_some_and(|at| now.since(Timestamp::from_proto(at)) < RECENT_FOR)
     };
-    let recent = Vec::from_iter(ended.iter().filter(has_failed).filter(is_recent));
+    let of_events = ended.iter().filter(|run| run.event_name != TIMER);
+    let recent = Vec::from_iter(of_events.filter(has_failed).filter(is_recent));
     let last = recent.first().filter(|_| ended.first().filter(has_failed).is_none())?;
     let (count, all) = (recent.len(), ended.len());
     let verb = if count == 1 { "has failed with" } else { "have failed, the latest with" };

@@ -1,12 +1,12 @@
 //! Why a function run does not progress, or how it ended.
 
-use prose::counted;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
 use proto::steadfast::api::v1::{
     ActionKind, Condition, Explanation, FunctionRunStatus, Level, Reason,
 };
+use text::counted;
 
-use super::around::Surroundings;
+use super::context::ExplainContext;
 use super::function::{Holder, Invoked, RunFacts, function_link, quoted_sentence, run_link};
 use super::words::{Target, Words, say};
 use super::{Finding, action, explanation, whole};
@@ -17,7 +17,7 @@ use crate::machine::ExecutionState as _;
 use crate::values::formats::function_run::{Call, Closed, FunctionStep};
 use crate::values::time::Timestamp;
 
-/// So many calls and steps are looked at.
+/// This many calls and steps are looked at.
 const SHOWN_MAX: usize = 5;
 
 /// What the rules read of a run.
@@ -118,9 +118,9 @@ impl FunctionRun {
 }
 
 /// Explains a run. It is stuck by the same rule as in lists, which the run itself applies.
-pub fn function_run(run: &FunctionRun, facts: &RunFacts, around: &Surroundings) -> Explanation {
+pub fn function_run(run: &FunctionRun, facts: &RunFacts, context: &ExplainContext) -> Explanation {
     let end = run.closed.as_ref().map(|closed| ended(run, closed, facts));
-    if let Some(found) = end.or_else(|| whole::refuses_writes(around)) {
+    if let Some(found) = end.or_else(|| whole::refuses_writes(context)) {
         return explanation(vec![found]);
     }
     let calls =
@@ -192,8 +192,8 @@ fn failed(run: &FunctionRun, error: &str, facts: &RunFacts) -> Finding {
             .todo(say("Fix the cause, and send the request again. Every step then runs again."));
     }
     if let Some(successor) = &facts.successor {
-        let look = say("Look at the run ").words(run_link(successor));
-        return finding.todo(look.text(", which has taken over this work."));
+        let advice = say("Look at the run ").words(run_link(successor));
+        return finding.todo(advice.text(", which has taken over this work."));
     }
     let again = say(
         "Fix the cause, and run the function again with the same event: from the beginning, or from a step.",

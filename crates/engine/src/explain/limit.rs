@@ -3,13 +3,13 @@
 use proto::steadfast::api::v1::{Condition, Level, Reason};
 
 use super::Finding;
-use super::around::Surroundings;
+use super::context::ExplainContext;
 use super::words::say;
 use crate::events::event_bus::read::Line;
 use crate::execution::permits::Limited;
 use crate::values::formats::permits::Holder;
 
-/// The server looks for so many tasks of an execution in the lines.
+/// The server looks for this many tasks of an execution in the lines.
 const LOOKED_AT_MAX: usize = 3;
 
 /// The tasks that may wait in a line, each with the id of its activity.
@@ -19,8 +19,8 @@ pub(super) fn unstarted(run: Limited<'_>, only: Option<&str>) -> Vec<(Holder, St
 }
 
 /// A task in a line is in no task queue. So this replaces what the other rules say about its turn there.
-pub(super) fn correct(findings: &mut Vec<Finding>, around: &Surroundings) {
-    let Some((activity_id, Line { rule, limit, is_rate, key, held, waiting })) = &around.line
+pub(super) fn correct(findings: &mut Vec<Finding>, context: &ExplainContext) {
+    let Some((activity_id, Line { rule, limit, is_rate, key, held, waiting })) = &context.line
     else {
         return;
     };

@@ -3,24 +3,25 @@
 //! The rules are checked in a fixed order, from what stops everything (a full disk) to what is no problem at all (a
 //! timer). The first that applies gives the sentence; what else applies is listed below it. A rule says only what the
 //! server knows. This module is pure: the server reads the state of the execution ([`Workflow::of`]), asks who polls its
-//! task queues ([`Surroundings`]), and passes both in.
+//! task queues ([`ExplainContext`]), and passes both in.
 //!
-//! - `workflow`: what the rules read of a workflow. `recent`: what the end of its history adds. `around`: what they must
+//! - `workflow`: what the rules read of a workflow. `recent`: what the end of its history adds. `context`: what they must
 //!   know besides. `attempt`: whether the worker of an activity is gone.
 //! - `whole`, `code`, `activity`, `step`, `elsewhere`, `waiting`, `ended`: the rules, in this order. `limit` corrects them.
 //!   `runaway` adds what grows or repeats without an end, and `contents` what fills a history. `awaited_job`: the jobs that a workflow waits for.
-//! - `standalone`, `schedule`, `job`, `function_run`: the same for the other kinds.
+//!   `warnings` adds what the small SDK reports.
+//! - `standalone`, `recurring`, `job`, `function_run`: the same for the other kinds.
 //! - [`problem`]: problems that several executions share.
 //! - `words`: sentences in parts.
 //!
 //! May use all other layers.
 
 mod activity;
-mod around;
 mod attempt;
 mod awaited_job;
 mod code;
 mod contents;
+mod context;
 mod elsewhere;
 mod ended;
 pub mod function;
@@ -31,35 +32,35 @@ pub mod problem;
 mod queue;
 mod queue_name;
 mod recent;
+pub mod recurring;
 mod runaway;
-mod schedule;
 mod session;
 mod standalone;
 pub mod statistics;
 mod step;
 mod waiting;
+mod warnings;
 mod whole;
 mod words;
 mod workflow;
 
 use jiff::tz::TimeZone;
-use prose::cut;
 use proto::steadfast::api::v1::{
     Action, ActionKind, Condition, Evidence, Explanation, Level, NextStep, Reason, Text,
     WorkflowSummary,
 };
+use text::cut;
 
-pub use self::around::{Code, EarlierRun, Endpoint, Queue, Surroundings};
 pub use self::attempt::Attempt;
 pub use self::awaited_job::AwaitedJob;
 pub use self::contents::Contents;
+pub use self::context::{Code, EarlierRun, Endpoint, ExplainContext, Queue};
 pub use self::function_run::{FunctionRun, function_run};
 pub use self::job::{NEGLECTED_AFTER, jobs_wait_since};
 pub use self::queue::similar;
 pub use self::queue_name::QueueName;
 pub use self::recent::Recent;
 pub use self::runaway::EARLIER_RUNS_MAX;
-pub use self::schedule::{schedule, schedule_depends_on};
 pub use self::standalone::{Standalone, standalone};
 pub use self::words::plain;
 use self::words::{CHARS_MAX, Words, say};
@@ -131,9 +132,9 @@ fn action(kind: ActionKind, name: &str) -> Action {
 }
 
 /// Explains a workflow.
-pub fn workflow(workflow: &Workflow, around: &Surroundings) -> Explanation {
-    let mut findings = findings(workflow, around);
-    if let (Some(first), Some(alike)) = (findings.first_mut(), &around.alike) {
+pub fn workflow(workflow: &Workflow, context: &ExplainContext) -> Explanation {
+    let mut findings = findings(workflow, context);
+    if let (Some(first), Some(alike)) = (findings.first_mut(), &context.alike) {
         first.evidence.extend(others(first.condition, alike));
     }
     explanation(findings)
@@ -166,18 +167,18 @@ pub fn unreadable(fault: &str) -> Explanation {
 }
 
 /// Explains the activity of [`Workflow::of_activity`].
-pub fn activity(alone: &Workflow, around: &Surroundings) -> Explanation {
-    let trouble = || alone.activities.iter().find_map(|it| activity::trouble(it, around));
-    let finding = whole::refuses_writes(around).or_else(trouble);
-    let finding = finding.or_else(|| activity::in_turn(alone, around));
+pub fn activity(alone: &Workflow, context: &ExplainContext) -> Explanation {
+    let trouble = || alone.activities.iter().find_map(|it| activity::trouble(it, context));
+    let finding = whole::refuses_writes(context).or_else(trouble);
+    let finding = finding.or_else(|| activity::in_turn(alone, context));
     let mut findings = Vec::from_iter(finding);
-    limit::correct(&mut findings, around);
+    limit::correct(&mut findings, context);
     explanation(findings)
 }
 
 /// Says in a few words where a workflow is, for lists.
-pub fn workflow_summary(workflow: &Workflow, around: &Surroundings) -> WorkflowSummary {
-    let first = findings(workflow, around).into_iter().next();
+pub fn workflow_summary(workflow: &Workflow, context: &ExplainContext) -> WorkflowSummary {
+    let first = findings(workflow, context).into_iter().next();
     first.map_or_else(WorkflowSummary::default, |first| WorkflowSummary {
         condition: first.condition.into(),
         reason: first.reason.into(),
@@ -190,39 +191,42 @@ pub fn workflow_summary(workflow: &Workflow, around: &Surroundings) -> WorkflowS
 const SESSIONS_SHOWN: usize = 3;
 
 /// Everything that applies, the most important first.
-fn findings(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
-    if let Some(ended) = ended::ended(workflow, around) {
-        return vec![runaway::at_limit(ended, workflow, around)];
+fn findings(workflow: &Workflow, context: &ExplainContext) -> Vec<Finding> {
+    if let Some(ended) = ended::ended(workflow, context) {
+        let mut ended = runaway::at_limit(ended, workflow, context);
+        warnings::add(&mut ended, workflow, context);
+        return vec![ended];
     }
-    if let Some(refuses) = whole::refuses_writes(around) {
+    if let Some(refuses) = whole::refuses_writes(context) {
         return vec![refuses];
     }
     let mut found = Vec::new();
     found.extend(whole::paused(workflow));
     found.extend(whole::not_started(workflow));
     found.extend(whole::cancel_requested(workflow));
-    found.extend(code::code(workflow, around));
-    found.extend(code::cannot_replay(workflow, around));
-    let lost = session::lost(workflow, around);
-    let mut troubled = activity::troubled(workflow, around);
+    found.extend(code::code(workflow, context));
+    found.extend(code::cannot_replay(workflow, context));
+    let lost = session::lost(workflow, context);
+    let mut troubled = activity::troubled(workflow, context);
     // The activities of a lost session lack their worker, and no other one can take them.
     troubled.retain(|it| {
         lost.is_none() || matches!(it.reason, Reason::ActivityFails | Reason::ActivityPaused)
     });
     found.extend(lost.into_iter().chain(troubled));
-    found.extend(step::troubled(workflow, around));
-    found.extend(elsewhere::children(workflow, around));
-    found.extend(elsewhere::nexus_operations(workflow, around));
-    found.extend(activity::in_turn(workflow, around));
-    limit::correct(&mut found, around);
+    found.extend(step::troubled(workflow, context));
+    found.extend(elsewhere::children(workflow, context));
+    found.extend(elsewhere::nexus_operations(workflow, context));
+    found.extend(activity::in_turn(workflow, context));
+    limit::correct(&mut found, context);
     if found.is_empty() {
-        found.push(waiting::waiting(workflow, around));
+        found.push(waiting::waiting(workflow, context));
     }
     found.sort_by_key(urgency);
     code::put_first(&mut found, workflow);
     if let Some(first) = found.first_mut() {
         first.evidence.extend(session::open(workflow).take(SESSIONS_SHOWN));
-        runaway::warn(first, workflow, around);
+        runaway::warn(first, workflow, context);
+        warnings::add(first, workflow, context);
     }
     found
 }

@@ -5,16 +5,16 @@ mod other_kinds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use prose::counted;
-use proto::steadfast::api::v1::{Condition, Explanation, Level, Problem, Reason};
+use proto::steadfast::api::v1::{Explanation, Level, Problem, Reason};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::TaskQueueType;
+use text::counted;
 use uuid::Uuid;
 
 pub use self::other_kinds::{
     many_function_failures, new_function_failure, unreachable_app, waiting_for_jobs, with_cause,
 };
-use super::around::Surroundings;
+use super::context::ExplainContext;
 use super::words::{Target, Words, say};
 use crate::routing::deployment::Version;
 use crate::routing::matching::{Departure, Presence, PresentWorker};
@@ -114,8 +114,7 @@ pub fn query_with_form(query: &str) -> Option<String> {
             other => error.push(other),
         }
     }
-    let (form, status) =
-        (quoted(&prose::updated_fingerprint(&error)), rest.rsplit_once(" AND ")?.1);
+    let (form, status) = (quoted(&text::updated_fingerprint(&error)), rest.rsplit_once(" AND ")?.1);
     Some(format!("{before} AND {PROBLEM_ERROR} = {form} AND {status}"))
 }
 
@@ -362,8 +361,8 @@ impl Lacks {
 }
 
 /// Whether tasks wait and no worker polls. Just after a start, workers may still be connecting again.
-pub fn is_unserved(presence: &Presence, around: &Surroundings) -> bool {
-    let may_return = presence.last_worker.is_none() && around.has_just_started();
+pub fn is_unserved(presence: &Presence, context: &ExplainContext) -> bool {
+    let may_return = presence.last_worker.is_none() && context.has_just_started();
     presence.stats.backlog_count > 0 && !presence.has_worker() && !may_return
 }
 
@@ -428,28 +427,6 @@ pub fn unserved(
         task_queue: name.to_string(),
         ..Problem::default()
     }
-}
-
-/// A schedule that does not do what it should.
-pub fn schedule(schedule_id: &str, why: &Explanation) -> Option<Problem> {
-    let level = match why.condition() {
-        Condition::Stuck => Level::Warning,
-        Condition::Failed => Level::Error,
-        _ => return None,
-    };
-    let name = say("The schedule ").code(schedule_id);
-    let name = name.link(Target::ScheduleId(schedule_id.to_owned())).strong();
-    let why_text = Words::from(why.sentence.clone().unwrap_or_default());
-    Some(Problem {
-        level: level.into(),
-        reason: why.reason,
-        sentence: Some(name.text(": ").words(why_text).end()),
-        detail: None,
-        count: 1,
-        since: why.since,
-        schedule_id: schedule_id.to_owned(),
-        ..Problem::default()
-    })
 }
 
 /// The server accepts no changes.
@@ -534,7 +511,8 @@ mod tests {
         let waiting = Stats { backlog_count: 1, ..Stats::default() };
         let presence = Presence { stats: waiting, ..Presence::default() };
         let at = |seconds: i64| Timestamp(seconds * 1_000_000_000);
-        let server = |now| Surroundings { now, server_started: at(0), ..Surroundings::default() };
+        let server =
+            |now| ExplainContext { now, server_started: at(0), ..ExplainContext::default() };
         assert!(!is_unserved(&presence, &server(at(5))));
         assert!(is_unserved(&presence, &server(at(60))));
         assert!(!is_unserved(&Presence::default(), &server(at(60))), "nothing waits");

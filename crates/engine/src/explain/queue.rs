@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use prose::counted;
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason};
 use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
+use text::counted;
 
-use super::around::{Queue, Surroundings};
+use super::context::{ExplainContext, Queue};
 use super::queue_name::QueueName;
 use super::words::{Target, Words, say};
 use super::{Finding, action, session};
@@ -34,7 +34,7 @@ pub(super) struct Waiting {
 pub(super) fn without_worker(
     name: &QueueName,
     queue: &Queue,
-    around: &Surroundings,
+    context: &ExplainContext,
     waiting: &Waiting,
 ) -> Option<Finding> {
     let Waiting { what, since: waits_since, .. } = waiting;
@@ -42,8 +42,8 @@ pub(super) fn without_worker(
     if queue.workers() > 0 {
         return None;
     }
-    if let Some(own_queue) = sdks::session::own_queue(&name.name) {
-        return Some(session::without_worker(own_queue, queue, around, waits_since));
+    if let Some(own_queue) = sdk_failures::session::own_queue(&name.name) {
+        return Some(session::without_worker(own_queue, queue, context, waits_since));
     }
     if let Some(build) = &queue.build
         && !queue.others.is_empty()
@@ -75,7 +75,7 @@ pub(super) fn without_worker(
                 .since(waits_since.max(left));
             if *how == Departure::Refused { finding.todo(renew_access()) } else { finding }
         }
-        _ => unknown_worker(name, queue, around, waiting).since(waits_since),
+        _ => unknown_worker(name, queue, context, waiting).since(waits_since),
     };
     let known = say("The task has waited since ").time(waits_since).text(".");
     let finding = finding.know(Level::Info, known);
@@ -123,12 +123,12 @@ const CONTINUES: &str = " It continues by itself as soon as one polls.";
 const REMEMBERED: Duration = Duration::from_secs(24 * 3600);
 
 /// "None has since the server started, at 09:12." The server knows nothing from before.
-fn none_has(around: &Surroundings) -> Words {
-    match around.now.since(around.server_started) > REMEMBERED {
+fn none_has(context: &ExplainContext) -> Words {
+    match context.now.since(context.server_started) > REMEMBERED {
         true => say("None has in the last 24 hours."),
         false => {
-            let none = say("None has since ").text(around.began("the server started"));
-            none.text(", at ").time(around.server_started).text(".")
+            let none = say("None has since ").text(context.began("the server started"));
+            none.text(", at ").time(context.server_started).text(".")
         }
     }
 }
@@ -137,13 +137,13 @@ fn none_has(around: &Surroundings) -> Words {
 fn unknown_worker(
     name: &QueueName,
     queue: &Queue,
-    around: &Surroundings,
+    context: &ExplainContext,
     waiting: &Waiting,
 ) -> Finding {
-    let since = around.server_started;
+    let since = context.server_started;
     let is_older = waiting.since < since;
-    if is_older && around.has_just_started() {
-        let (what, when) = match around.has_lost_node {
+    if is_older && context.has_just_started() {
+        let (what, when) = match context.has_lost_node {
             true => ("The cluster has just lost a node", "The node was missing at "),
             false => ("The server has just restarted", "The server started at "),
         };
@@ -155,7 +155,7 @@ fn unknown_worker(
                 say("Wait some seconds.").strong().text(" Workers connect again by themselves."),
             );
     }
-    let is_forgotten = around.now.since(waiting.since) > REMEMBERED;
+    let is_forgotten = context.now.since(waiting.since) > REMEMBERED;
     let reason = match is_older || is_forgotten {
         true => Reason::NoWorker,
         false => Reason::NeverAWorker,
@@ -165,7 +165,7 @@ fn unknown_worker(
         let or = if is_older {
             format!(
                 ", or all are busy with tasks from before {}.",
-                around.began("the server restarted")
+                context.began("the server restarted")
             )
         } else {
             ".".to_owned()
@@ -186,7 +186,7 @@ fn unknown_worker(
     }
     let sentence = sentence.text(".").strong();
     let Some((similar, workers)) = &queue.similar else {
-        let sentence = sentence.text(" ").words(none_has(around));
+        let sentence = sentence.text(" ").words(none_has(context));
         return Finding::new(Condition::Stuck, reason, sentence);
     };
     let sentence = sentence.text(" Did you mean ").code(similar);
@@ -195,7 +195,7 @@ fn unknown_worker(
     let moves =
         Action { option: "task_queue".to_owned(), value: similar.clone(), ..waiting.moves.clone() };
     Finding::new(Condition::Stuck, reason, sentence)
-        .know(Level::Info, none_has(around))
+        .know(Level::Info, none_has(context))
         .wrong_name(moves)
 }
 
@@ -375,7 +375,7 @@ fn tasks(backlog: usize) -> Words {
     Words::default().text(format!("{} {verb} in the queue.", counted(backlog, "task")))
 }
 
-/// How long so many tasks take with this limit. A limit of 0 stops them.
+/// How long this many tasks take with this limit. A limit of 0 stops them.
 fn at_rate(words: Words, count: usize, limit: f64) -> Words {
     match Duration::try_from_secs_f64(count as f64 / limit) {
         Ok(left) => words.text(" With this limit, the last one leaves in ").span(left).text("."),

@@ -6,9 +6,9 @@ use proto::temporal::api::enums::v1::EventType;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
-use sdks::marker::LocalActivity;
-use sdks::step::{Marker, State, Steps};
-use sdks::{failure, session};
+use sdk_failures::marker::LocalActivity;
+use sdk_failures::step::{Marker, RetryTimer, State, Steps};
+use sdk_failures::{failure, session};
 
 use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
@@ -45,12 +45,15 @@ pub(super) struct RecentSteps {
     pub(super) is_interrupted: bool,
     /// The type and the first event of each. The SDK's error names only the type.
     pub(super) failed_activities: Vec<(String, EventId)>,
+    /// The workflow id and the first event of each child.
+    pub(super) children: Vec<(String, EventId)>,
 }
 
 /// A step of the small SDK.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Step {
     pub(super) call: u32,
+    pub(super) retry_timer: RetryTimer,
     pub(super) name: String,
     /// Its first marker among the events.
     pub(super) event_id: EventId,
@@ -128,6 +131,7 @@ impl RecentSteps {
             all,
             is_interrupted: steps.is_interrupted,
             failed_activities: failed_activities.collect(),
+            children: events.iter().filter_map(child).collect(),
         })
     }
 
@@ -137,7 +141,7 @@ impl RecentSteps {
 }
 
 impl Step {
-    fn of(step: &sdks::step::Step<'_>, timeouts: &[EventId]) -> Self {
+    fn of(step: &sdk_failures::step::Step<'_>, timeouts: &[EventId]) -> Self {
         let runs = step.state == State::Running;
         let fault = step.last_failed().filter(|_| step.is_open()).map(|attempt| {
             let without_words = Failure::default();
@@ -152,6 +156,7 @@ impl Step {
         let interruptions = timeouts.iter().filter(|id| **id > step.event_id).count();
         Self {
             call: step.call,
+            retry_timer: step.retry_timer,
             name: step.name.clone(),
             event_id: step.event_id,
             started: Timestamp::from_millis(step.started),
@@ -161,8 +166,17 @@ impl Step {
             failures: step.last.number - i32::from(runs),
             attempts_max: step.attempts_max,
             fault,
-            interruptions: i32::try_from(interruptions).unwrap_or(i32::MAX),
+            interruptions: i32::try_from(interruptions).unwrap_or(i32::MAX).max(step.crashes),
         }
+    }
+}
+
+fn child(event: &HistoryEvent) -> Option<(String, EventId)> {
+    match event.attributes.as_ref()? {
+        Attributes::StartChildWorkflowExecutionInitiatedEventAttributes(child) => {
+            Some((child.workflow_id.clone(), event.event_id))
+        }
+        _ => None,
     }
 }
 
@@ -181,7 +195,9 @@ fn signal(name: &str, event: &HistoryEvent) -> Signal {
 
 fn received(event: &HistoryEvent) -> Option<Signal> {
     match event.attributes.as_ref()? {
-        Attributes::WorkflowExecutionSignaledEventAttributes(received) => {
+        Attributes::WorkflowExecutionSignaledEventAttributes(received)
+            if received.signal_name != sdk_failures::small::WAKE_SIGNAL =>
+        {
             Some(signal(&received.signal_name, event))
         }
         _ => None,

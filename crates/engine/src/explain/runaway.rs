@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use prose::{number, size};
 use proto::steadfast::api::v1::{ActionKind, Condition, Level, Reason};
 use proto::temporal::api::history::v1::history_event::Attributes;
+use text::{number, size};
 
-use super::around::{EarlierRun, Surroundings};
 use super::contents::{self, Limit};
+use super::context::{EarlierRun, ExplainContext};
 use super::words::{Words, say};
 use super::workflow::Workflow;
 use super::{Finding, action};
@@ -21,21 +21,21 @@ const NEAR_LIMIT_PERCENT: i64 = 80;
 pub const EARLIER_RUNS_MAX: usize = 50;
 /// A run that continues as new within this time is short.
 const SHORT: Duration = Duration::from_secs(5);
-/// So many short runs in a row are a loop. If they do nothing, the second number is enough.
+/// This many short runs in a row are a loop. If they do nothing, the second number is enough.
 const LOOP_MIN: usize = 10;
 const IDLE_LOOP_MIN: usize = 3;
 /// The events of a run that does nothing: its start, one workflow task, and its end.
 const IDLE_EVENTS: i64 = 5;
 
 impl Workflow {
-    /// Whether [`Surroundings::earlier_runs`] matter.
+    /// Whether [`ExplainContext::earlier_runs`] matter.
     pub fn has_just_continued(&self, now: Timestamp) -> bool {
         self.origin.is_continued && !self.is_closed() && now.since(self.start_time) < SHORT
     }
 
-    /// Whether [`Surroundings::contents`] matter.
-    pub fn has_long_history(&self, around: &Surroundings) -> bool {
-        self.reached_limit().is_some() || (!self.is_closed() && share(self, around).is_some())
+    /// Whether [`ExplainContext::contents`] matter.
+    pub fn has_long_history(&self, context: &ExplainContext) -> bool {
+        self.reached_limit().is_some() || (!self.is_closed() && share(self, context).is_some())
     }
 
     /// The limit at which the server has terminated it.
@@ -54,16 +54,16 @@ impl Workflow {
 }
 
 /// A warning becomes the answer if nothing else is wrong. It keeps the condition, so that it agrees with the filters.
-pub(super) fn warn(first: &mut Finding, workflow: &Workflow, around: &Surroundings) {
-    let warning = match share(workflow, around) {
-        Some((limit, NEAR_LIMIT_PERCENT..)) => Some(long_history(limit, workflow, around)),
+pub(super) fn warn(first: &mut Finding, workflow: &Workflow, context: &ExplainContext) {
+    let warning = match share(workflow, context) {
+        Some((limit, NEAR_LIMIT_PERCENT..)) => Some(long_history(limit, workflow, context)),
         Some((limit, _)) => {
-            let long = long_history(limit, workflow, around);
+            let long = long_history(limit, workflow, context);
             first.evidence.push((Level::Warning, long.sentence));
             first.evidence.extend(long.evidence);
-            endless(workflow, around)
+            endless(workflow, context)
         }
-        None => endless(workflow, around),
+        None => endless(workflow, context),
     };
     let Some(mut warning) = warning else { return };
     let is_fine = matches!(first.condition, Condition::Running | Condition::Waiting);
@@ -86,16 +86,16 @@ pub(super) fn warn(first: &mut Finding, workflow: &Workflow, around: &Surroundin
 }
 
 /// The nearer limit of a long history, and the history's share of it in percent.
-fn share(workflow: &Workflow, around: &Surroundings) -> Option<(Limit, i64)> {
-    let ((events, bytes), (events_max, bytes_max)) = (workflow.history, around.history_max);
+fn share(workflow: &Workflow, context: &ExplainContext) -> Option<(Limit, i64)> {
+    let ((events, bytes), (events_max, bytes_max)) = (workflow.history, context.history_max);
     let percent = |have: i64, max: i64| have.saturating_mul(100).checked_div(max).unwrap_or(0);
     let (of_events, of_bytes) = (percent(events, events_max), percent(bytes, bytes_max));
     let limit = if of_events >= of_bytes { Limit::Events } else { Limit::Bytes };
     Some((limit, of_events.max(of_bytes))).filter(|(_, percent)| *percent >= LONG_PERCENT)
 }
 
-fn long_history(limit: Limit, workflow: &Workflow, around: &Surroundings) -> Finding {
-    let ((events, bytes), (events_max, bytes_max)) = (workflow.history, around.history_max);
+fn long_history(limit: Limit, workflow: &Workflow, context: &ExplainContext) -> Finding {
+    let ((events, bytes), (events_max, bytes_max)) = (workflow.history, context.history_max);
     let has = match limit {
         Limit::Events => format!("{} of at most {} events", number(events), number(events_max)),
         Limit::Bytes => {
@@ -106,44 +106,52 @@ fn long_history(limit: Limit, workflow: &Workflow, around: &Surroundings) -> Fin
         .strong()
         .text(" At the limit, the server terminates it.");
     let finding = Finding::new(Condition::Running, Reason::HistoryNearLimit, sentence)
-        .todo(continue_as_new(around))
+        .todo(continue_as_new(context))
         .step("", "its history is near the limit");
-    contents::add(finding, limit, &workflow.fillings, &around.contents)
+    contents::add(finding, limit, &workflow.fillings, &context.contents)
 }
 
-fn continue_as_new(around: &Surroundings) -> Words {
-    if around.contents.is_small_sdk {
-        return say("Split the work among several runs.")
+fn continue_as_new(context: &ExplainContext) -> Words {
+    if context.contents.is_small_sdk {
+        return say("Let its code return ")
+            .code("ctx.continueAsNew(…)")
             .strong()
-            .text(" The last step of one can start the next.");
+            .text(" when ")
+            .code("ctx.shouldContinueAsNew")
+            .text(" is true. The new run begins with an empty history.");
     }
     say("Let its code continue as new.").strong().text(" The new run begins with an empty history.")
 }
 
 /// Adds the cause and the remedy, if a run has ended at a limit of its history.
-pub(super) fn at_limit(ended: Finding, workflow: &Workflow, around: &Surroundings) -> Finding {
+pub(super) fn at_limit(ended: Finding, workflow: &Workflow, context: &ExplainContext) -> Finding {
     let Some(limit) = workflow.reached_limit() else { return ended };
     let reset = say("Then reset it to its last workflow task.")
         .strong()
         .text(" It continues there, if the limit allows that.");
-    contents::add(ended.todo(continue_as_new(around)), limit, &workflow.fillings, &around.contents)
-        .can(reset, action(ActionKind::ResetWorkflow, ""))
+    contents::add(
+        ended.todo(continue_as_new(context)),
+        limit,
+        &workflow.fillings,
+        &context.contents,
+    )
+    .can(reset, action(ActionKind::ResetWorkflow, ""))
 }
 
-fn endless(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
+fn endless(workflow: &Workflow, context: &ExplainContext) -> Option<Finding> {
     let is_short =
         |run: &&EarlierRun| run.has_continued && run.close_time.since(run.start_time) < SHORT;
-    let runs: Vec<_> = around.earlier_runs.iter().take_while(is_short).collect();
+    let runs: Vec<_> = context.earlier_runs.iter().take_while(is_short).collect();
     let is_idle = runs.iter().all(|run| run.event_count <= IDLE_EVENTS);
     if runs.len() < if is_idle { IDLE_LOOP_MIN } else { LOOP_MIN }
-        || !workflow.has_just_continued(around.now)
+        || !workflow.has_just_continued(context.now)
     {
         return None;
     }
     let (since, at_least) =
         (runs.last()?.start_time, if runs.len() >= EARLIER_RUNS_MAX { "at least " } else { "" });
     let sentence = say(&format!("It has continued as new {at_least}{} times in ", runs.len()));
-    let sentence = sentence.span(around.now.since(since)).text(", and may never end.").strong();
+    let sentence = sentence.span(context.now.since(since)).text(", and may never end.").strong();
     let finding = Finding::new(Condition::Running, Reason::EndlessContinueAsNew, sentence);
     let finding = match is_idle {
         true => finding.know(

@@ -1,12 +1,12 @@
-//! Sessions of the Go SDK ([`sdks::session`]). People know the session, and not the activity and the task queue behind it.
+//! Sessions of the Go SDK ([`sdk_failures::session`]). People know the session, and not the activity and the task queue behind it.
 
 use proto::steadfast::api::v1::{Condition, Level, Reason};
 use proto::temporal::api::failure::v1::ActivityFailureInfo;
-use sdks::session::{CREATION_ACTIVITY, ENABLING_OPTION, LIMITING_OPTION, own_queue};
+use sdk_failures::session::{CREATION_ACTIVITY, ENABLING_OPTION, LIMITING_OPTION, own_queue};
 
 use super::Finding;
-use super::around::{Queue, Surroundings};
 use super::attempt::Attempt;
+use super::context::{ExplainContext, Queue};
 use super::queue_name::QueueName;
 use super::words::{Words, say};
 use super::workflow::{Activity, Workflow};
@@ -19,11 +19,11 @@ const ENDS: &str = ". The session fails if this worker stops, also for a deploym
 pub(super) fn without_worker(
     own_queue: &str,
     queue: &Queue,
-    around: &Surroundings,
+    context: &ExplainContext,
     since: Timestamp,
 ) -> Finding {
     let link = QueueName::activity(own_queue).link();
-    let may_come_back = since < around.server_started && around.has_just_started();
+    let may_come_back = since < context.server_started && context.has_just_started();
     let (condition, reason) = match (may_come_back, &queue.presence.last_worker) {
         (true, _) => (Condition::Waiting, Reason::NoWorker),
         (false, Some(_)) => (Condition::Stuck, Reason::NoWorker),
@@ -63,10 +63,10 @@ pub(super) fn in_turn(waiting: &Activity) -> Option<Finding> {
 }
 
 /// The worker that has one of its sessions is gone. No other worker can take the session's activities.
-pub(super) fn lost(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
+pub(super) fn lost(workflow: &Workflow, context: &ExplainContext) -> Option<Finding> {
     workflow.sessions.iter().find_map(|session| {
         let attempt = Attempt::of(session)?;
-        let seen = attempt.lost_since(around)?;
+        let seen = attempt.lost_since(context)?;
         let sentence = say("The worker of its session, ").code(&*attempt.worker);
         let sentence = sentence.text(", has not been seen since ").time(seen).text(".").strong();
         let fails = session.times_out.map(|at| say(" The session fails at ").time(at).text("."));
@@ -94,8 +94,9 @@ pub(super) fn open(workflow: &Workflow) -> impl Iterator<Item = (Level, Words)> 
 }
 
 /// What to say if the step that ended last was a session, and has failed.
-pub(super) fn has_failed(around: &Surroundings) -> Option<Words> {
-    let failed = around.recent.failed.as_ref().filter(|failed| failed.name == CREATION_ACTIVITY)?;
+pub(super) fn has_failed(context: &ExplainContext) -> Option<Words> {
+    let failed =
+        context.recent.failed.as_ref().filter(|failed| failed.name == CREATION_ACTIVITY)?;
     let words = say("Its session has failed with ").code(&failed.error);
     Some(words.text(": most likely the worker of the session has stopped, or there was none."))
 }

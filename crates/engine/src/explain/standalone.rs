@@ -3,10 +3,10 @@
 use proto::steadfast::api::v1::{ActionKind, Condition, Explanation, Level, Reason};
 use proto::temporal::api::activity::v1::ActivityExecutionInfo;
 use proto::temporal::api::enums::v1::{ActivityExecutionStatus as Status, PendingActivityState};
-use sdks::failure;
+use sdk_failures::failure;
 
 use super::activity::{runs, trouble};
-use super::around::Surroundings;
+use super::context::ExplainContext;
 use super::queue_name::QueueName;
 use super::words::{Target, Words, say};
 use super::workflow::{Activity, Fault, Pause, short_text};
@@ -51,7 +51,7 @@ impl Standalone {
 }
 
 /// Explains an activity that belongs to no workflow.
-pub fn standalone(activity: &Standalone, around: &Surroundings) -> Explanation {
+pub fn standalone(activity: &Standalone, context: &ExplainContext) -> Explanation {
     let info = &activity.info;
     let pending = pending(activity);
     let finding = match info.status() {
@@ -61,13 +61,13 @@ pub fn standalone(activity: &Standalone, around: &Surroundings) -> Explanation {
         Status::Failed => failed(info, Condition::Failed, Reason::Failed),
         Status::TimedOut => failed(info, Condition::TimedOut, Reason::TimedOut),
         Status::Unspecified | Status::Running | Status::Paused => {
-            let refuses = whole::refuses_writes(around);
-            let trouble = refuses.or_else(|| trouble(&pending, around));
-            trouble.unwrap_or_else(|| in_turn(&pending, around))
+            let refuses = whole::refuses_writes(context);
+            let trouble = refuses.or_else(|| trouble(&pending, context));
+            trouble.unwrap_or_else(|| in_turn(&pending, context))
         }
     };
     let mut findings = vec![finding];
-    limit::correct(&mut findings, around);
+    limit::correct(&mut findings, context);
     explanation(findings)
 }
 
@@ -108,18 +108,18 @@ fn pending(Standalone { info, pause, .. }: &Standalone) -> Activity {
     }
 }
 
-fn in_turn(pending: &Activity, around: &Surroundings) -> Finding {
+fn in_turn(pending: &Activity, context: &ExplainContext) -> Finding {
     if pending.started.is_some() {
-        return runs(pending, 1, around);
+        return runs(pending, 1, context);
     }
-    if pending.scheduled > around.now {
+    if pending.scheduled > context.now {
         let sentence = say("Not started yet. It starts at ").time(pending.scheduled).text(".");
         return Finding::new(Condition::Waiting, Reason::NotStartedYet, sentence.strong())
             .todo(say("Nothing").strong().text(", it starts by itself."));
     }
     let name = QueueName::activity(&pending.task_queue);
-    let queue = around.queue(&name);
-    let waits = queue.and_then(|q| queue::in_turn(&name, q, around.now, pending.scheduled));
+    let queue = context.queue(&name);
+    let waits = queue.and_then(|q| queue::in_turn(&name, q, context.now, pending.scheduled));
     waits.unwrap_or_else(|| {
         let sentence = say("It is about to run on a worker.").strong();
         Finding::new(Condition::Running, Reason::ActivityRuns, sentence)

@@ -4,12 +4,12 @@
 
 use std::time::Duration;
 
-use prose::counted;
 use proto::steadfast::api::v1::{Condition, Level, Reason};
+use text::counted;
 
 use super::Finding;
 use super::activity::{RECOVERED_AFTER, condition};
-use super::around::Surroundings;
+use super::context::ExplainContext;
 use super::recent::{RecentSteps, Step};
 use super::words::{Target, Words, say};
 use super::workflow::{Retry, Task, Workflow};
@@ -30,12 +30,14 @@ fn capital(step: &Step) -> Words {
 }
 
 /// Steps that have failed and will be tried again, the worst first.
-pub(super) fn troubled(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
-    let steps = around.recent.steps.as_ref().map_or(&[][..], |steps| &steps.all);
-    let retry_of = |step: &Step| workflow.retries.iter().find(|retry| retry.call == step.call);
+pub(super) fn troubled(workflow: &Workflow, context: &ExplainContext) -> Vec<Finding> {
+    let steps = context.recent.steps.as_ref().map_or(&[][..], |steps| &steps.all);
+    let retry_of = |step: &Step| {
+        workflow.retries.iter().find(|retry| (retry.call, retry.failures) == step.retry_timer)
+    };
     let mut failing: Vec<_> = steps
         .iter()
-        .filter(|step| step.is_open && step.fault.is_some() && !has_recovered(step, around.now))
+        .filter(|step| step.is_open && step.fault.is_some() && !has_recovered(step, context.now))
         .map(|step| (step.failures, fails(step, retry_of(step), workflow)))
         .collect();
     let unread =
@@ -114,15 +116,15 @@ fn waits_for_retry(retry: &Retry) -> Finding {
 }
 
 /// A worker has the workflow task, and has had it for a while or has said that a step runs.
-pub(super) fn runs(task: &Task, around: &Surroundings) -> Option<Finding> {
-    let (steps, (worker, taken)) = around.recent.steps.as_ref().zip(task.started.as_ref())?;
+pub(super) fn runs(task: &Task, context: &ExplainContext) -> Option<Finding> {
+    let (steps, (worker, taken)) = context.recent.steps.as_ref().zip(task.started.as_ref())?;
     let first = steps.running().next();
-    if first.is_none() && !task.is_long(around.now) {
+    if first.is_none() && !task.is_long(context.now) {
         return None;
     }
     let what = first.map_or_else(|| say("A step"), capital);
     let name = first.map_or("Workflow code", |step| &step.name);
-    if around.left(worker, *taken).is_some() {
+    if context.left(worker, *taken).is_some() {
         let sentence =
             what.text(" was running on ").code(&**worker).text(", which has gone.").strong();
         let sentence = sentence.text(" Another worker gets it at ").time(taken.after(task.timeout));
@@ -197,8 +199,8 @@ fn others(steps: &RecentSteps) -> Option<Words> {
 }
 
 /// The last workflow task has timed out, `failures` times in a row. In this SDK, that is where steps run.
-pub(super) fn died(failures: i32, around: &Surroundings) -> Option<Finding> {
-    let steps = around.recent.steps.as_ref()?;
+pub(super) fn died(failures: i32, context: &ExplainContext) -> Option<Finding> {
+    let steps = context.recent.steps.as_ref()?;
     let running = steps.running().next();
     let step = running.or_else(|| steps.all.iter().find(|step| step.is_due));
     let place = match (step, steps.all.iter().rfind(|step| !step.is_open)) {
@@ -236,10 +238,10 @@ pub(super) fn died(failures: i32, around: &Surroundings) -> Option<Finding> {
 pub(super) fn without_worker(
     mut no_worker: Finding,
     has_died: bool,
-    around: &Surroundings,
+    context: &ExplainContext,
 ) -> Finding {
-    let running = around.recent.steps.as_ref().and_then(|steps| steps.running().next());
-    let happened = match (died(1, around).filter(|_| has_died), running) {
+    let running = context.recent.steps.as_ref().and_then(|steps| steps.running().next());
+    let happened = match (died(1, context).filter(|_| has_died), running) {
         (Some(died), _) => died.sentence,
         (None, Some(step)) => capital(step).text(" was interrupted.").strong(),
         (None, None) => return no_worker,

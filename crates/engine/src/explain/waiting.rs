@@ -2,40 +2,42 @@
 
 use proto::steadfast::api::v1::{ActionKind, Condition, Level, Reason};
 
-use super::around::{Code, Queue, Surroundings};
+use super::context::{Code, ExplainContext, Queue};
 use super::queue::{polled_by, similar};
 use super::recent::{Failed, Signal};
 use super::words::{Words, say, workflow as link};
 use super::workflow::Workflow;
-use super::{Finding, action, session};
-use prose::counted;
+use super::{Finding, action, session, warnings};
+use text::counted;
 
 /// The signals that a sentence names.
 const NAMED_MAX: usize = 3;
 const TIMER_OR_SIGNAL: &str = "waits for a timer or a signal";
-const MISSPELT: &str = " Send it again under the right name. If the name was right, do not: the worker keeps the signal until the \
-                        code handles it, and it would arrive twice.";
 
-pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
-    let told = with_awaited_signals(workflow, around);
-    let around = told.as_ref().unwrap_or(around);
-    let mut code = around.code.clone().unwrap_or_default();
-    if around.recent.has_session || !workflow.sessions.is_empty() {
-        code.signals.retain(|name| !sdks::session::is_session_id(name));
+pub(super) fn waiting(workflow: &Workflow, context: &ExplainContext) -> Finding {
+    let unanswered = unanswered(workflow, context);
+    let has_warnings = warnings::any(workflow, context);
+    let told = with_awaited_signals(workflow, context);
+    let context = told.as_ref().unwrap_or(context);
+    let mut code = context.code.clone().unwrap_or_default();
+    if context.recent.has_session || !workflow.sessions.is_empty() {
+        code.signals.retain(|name| !sdk_failures::session::is_session_id(name));
     }
     let handles = !code.signals.is_empty() || !code.updates.is_empty() || code.takes_any_signal;
-    let asked = around.recent.sent.as_ref();
-    let doubts = doubts(workflow, around);
-    let is_fine =
-        doubts.is_empty() && (asked.is_none() || !handles && workflow.next_timer.is_some());
+    let asked = context.recent.sent.as_ref();
+    let doubts = doubts(workflow, context);
+    let is_fine = doubts.is_empty()
+        && !has_warnings
+        && unanswered.is_none()
+        && (asked.is_none() || !handles && workflow.next_timer.is_some());
     let with_doubts = |sentence| {
         doubts.into_iter().fold(sentence, |all: Words, doubt| all.text(" ").words(doubt))
     };
-    let failed = around.recent.failed.as_ref().filter(|_| session::has_failed(around).is_none());
-    if around.code.is_some() && !handles && workflow.next_timer.is_none() {
-        let mut finding = after(idle(&code), failed).know(Level::Info, kept(around));
+    let failed = context.recent.failed.as_ref().filter(|_| session::has_failed(context).is_none());
+    if context.code.is_some() && !handles && workflow.next_timer.is_none() {
+        let mut finding = after(idle(&code), failed).know(Level::Info, kept(context));
         finding.sentence = with_doubts(finding.sentence);
-        return workers(asks(finding, asked), workflow, around);
+        return workers(asks(finding, asked), workflow, context);
     }
     let begin = say(if is_fine { "Nothing is wrong. It " } else { "It " });
     // A workflow without a timer can only wait for news. One with a timer may just sleep.
@@ -44,6 +46,11 @@ pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
             let sentence = begin.text("is waiting for ").words(news(&code)).text(".").strong();
             let sentence = sentence.text(" The wait times out at ").time(at).text(".");
             (Reason::WaitsForSignal, sentence, "waits for a signal")
+        }
+        Some(at) if workflow.condition_timeout == Some(at) => {
+            let sentence = begin.text("is waiting for ").words(condition(&code)).text(".").strong();
+            let sentence = sentence.text(" The wait times out at ").time(at).text(".");
+            (Reason::WaitsForSignal, sentence, "waits for a condition")
         }
         Some(at) if handles => {
             let sentence = begin
@@ -58,9 +65,9 @@ pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
         }
         Some(at) => {
             let sentence = begin.text("sleeps until ").time(at).text(".").strong();
-            match around.code {
+            match context.code {
                 Some(_) => (Reason::Sleeps, sentence, "sleeps"),
-                None if around.recent.has_steps() => (Reason::Sleeps, sentence, "sleeps"),
+                None if context.recent.has_steps() => (Reason::Sleeps, sentence, "sleeps"),
                 None => (
                     Reason::Sleeps,
                     sentence.text(" A signal or an update may wake it before."),
@@ -74,38 +81,54 @@ pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
         }
     };
     let finding = Finding::new(Condition::Waiting, reason, with_doubts(sentence)).step("", detail);
-    let is_misspelt = unhandled(around).is_some();
+    let is_misspelt = unhandled(context).is_some();
     let finding = asks(after(finding, failed), asked.filter(|_| handles))
         .know(Level::Ok, pending(workflow))
-        .know(Level::Info, received(around))
-        .know(Level::Info, kept(around))
+        .know(Level::Info, received(context))
+        .know(Level::Info, kept(context))
+        .know(Level::Info, unanswered)
         .know(Level::Ok, place(&code));
-    let finding = workers(finding, workflow, around);
-    let finding = finding.todo(match is_misspelt {
-        true => say("Was its name misspelt?").strong().text(MISSPELT),
-        false => say("Nothing,").strong().text(" if this is what you expect."),
-    });
+    let finding = workers(finding, workflow, context);
+    let finding = match is_misspelt {
+        true => finding.todo(warnings::misspelt()),
+        false if has_warnings => finding,
+        false => finding.todo(say("Nothing,").strong().text(" if this is what you expect.")),
+    };
     code.signals.iter().take(NAMED_MAX).fold(finding, |finding, name| {
         let send = say("Send the signal ").code(name).strong().text(", if it waits for you.");
         finding.can(send, action(ActionKind::SignalWorkflow, name))
     })
 }
 
+/// Only a worker of the small SDK knows which signals are unread, and none has answered.
+fn unanswered(workflow: &Workflow, context: &ExplainContext) -> Option<Words> {
+    let is_unknown = workflow.has_signals && context.recent.has_steps() && context.code.is_none();
+    is_unknown.then(|| say("No worker has said whether its code has read all of its signals."))
+}
+
+/// What `ctx.until` of the small SDK waits for.
+fn condition(code: &Code) -> Words {
+    match code.signals.is_empty() {
+        true => say("a condition in its code"),
+        false => say("a condition in its code, and handles ").words(news(code)),
+    }
+}
+
 /// Adds the signals that the ids of its timers name to what a worker has said. `None` if there are none.
-fn with_awaited_signals(workflow: &Workflow, around: &Surroundings) -> Option<Surroundings> {
+fn with_awaited_signals(workflow: &Workflow, context: &ExplainContext) -> Option<ExplainContext> {
     workflow.awaited_signals.first()?;
-    let mut code = around.code.clone().unwrap_or_default();
+    let mut code = context.code.clone().unwrap_or_default();
     for (name, _) in &workflow.awaited_signals {
         if !code.signals.contains(name) {
             code.signals.push(name.clone());
         }
     }
-    Some(Surroundings { code: Some(code), ..around.clone() })
+    Some(ExplainContext { code: Some(code), ..context.clone() })
 }
 
 /// Why the workflow may not wait as its author has planned. People often read only the first line, so it has these.
-fn doubts(workflow: &Workflow, around: &Surroundings) -> Vec<Words> {
-    let failed = around.recent.failed.as_ref().map(|Failed { what, name, error }| {
+fn doubts(workflow: &Workflow, context: &ExplainContext) -> Vec<Words> {
+    let failed = context.recent.failed.as_ref().map(|Failed { what, name, error }| {
         say("Before that, ")
             .text(*what)
             .text(" ")
@@ -117,13 +140,14 @@ fn doubts(workflow: &Workflow, around: &Surroundings) -> Vec<Words> {
     let update =
         (workflow.update_count > 0).then(|| say("The handler of an update has not finished."));
     let name = workflow.queue_name();
-    let may_come_back = around.has_just_started() && workflow.start_time < around.server_started;
-    let without_worker = around.queue(&name).filter(|queue| !may_come_back && queue.workers() == 0);
+    let may_come_back = context.has_just_started() && workflow.start_time < context.server_started;
+    let without_worker =
+        context.queue(&name).filter(|queue| !may_come_back && queue.workers() == 0);
     let no_worker = without_worker.map(|queue| {
         let nobody = say("No worker").words(of_build(queue)).text(" polls ");
         nobody.words(name.link()).text(", so it could not go on now.")
     });
-    [session::has_failed(around).or(failed), unhandled(around), update, no_worker]
+    [session::has_failed(context).or(failed), unhandled(context), update, no_worker]
         .into_iter()
         .flatten()
         .collect()
@@ -146,10 +170,11 @@ fn asks(finding: Finding, sent: Option<&(Signal, String)>) -> Finding {
     let Some((signal, to)) = sent else { return finding };
     let known = say("It sent the signal ").code(&signal.name).text(" to the workflow ").code(to);
     let known = known.link(link(to, "")).text(" at ").time(signal.time);
-    let look = say("Does it wait for an answer?").strong().text(" Look at the workflow ").code(to);
+    let advice =
+        say("Does it wait for an answer?").strong().text(" Look at the workflow ").code(to);
     finding
         .know(Level::Info, known.text(", and has received none since."))
-        .todo(look.link(link(to, "")).text("."))
+        .todo(advice.link(link(to, "")).text("."))
 }
 
 fn place(code: &Code) -> Option<Words> {
@@ -157,9 +182,9 @@ fn place(code: &Code) -> Option<Words> {
 }
 
 /// The last signal that the code handles.
-fn received(around: &Surroundings) -> Option<Words> {
-    let code = around.code.as_ref().filter(|_| !around.recent.has_steps())?;
-    let last = around.recent.signal.as_ref().filter(|last| code.handles_signal(&last.name))?;
+fn received(context: &ExplainContext) -> Option<Words> {
+    let code = context.code.as_ref().filter(|_| !context.recent.has_steps())?;
+    let last = context.recent.signal.as_ref().filter(|last| code.handles_signal(&last.name))?;
     let words = say("The last signal, ").code(&last.name).text(", arrived at ").time(last.time);
     Some(words.text(
         ". Workers drop a signal whose input they cannot read, and say so only in their log.",
@@ -167,27 +192,28 @@ fn received(around: &Surroundings) -> Option<Words> {
 }
 
 /// The last signal if the code does not name it, and whether its sender has most likely misspelt the name.
-fn unnamed(around: &Surroundings) -> Option<(Words, bool)> {
-    let code = around.code.as_ref()?;
-    let last = around.recent.signal.as_ref().filter(|last| !code.handles_signal(&last.name))?;
+fn unnamed(context: &ExplainContext) -> Option<(Words, bool)> {
+    let code = context.code.as_ref()?;
+    let last = context.recent.signal.as_ref().filter(|last| !code.handles_signal(&last.name))?;
     let is_like_another =
         similar(&last.name, code.signals.iter().map(|name| (name.as_str(), 1))).is_some();
     // The small SDK names only the signals that it waits for now, and not those that it has taken.
-    if around.recent.has_steps() && !is_like_another {
+    // If it reports the unread ones, there is nothing to guess.
+    if context.recent.has_steps() && (!is_like_another || code.unread_signals.is_some()) {
         return None;
     }
     let words = say("It received the signal ").code(&last.name).text(" at ").time(last.time);
     Some((words, is_like_another || !code.reads_signals_late))
 }
 
-fn unhandled(around: &Surroundings) -> Option<Words> {
-    let (words, is_misspelt) = unnamed(around)?;
+fn unhandled(context: &ExplainContext) -> Option<Words> {
+    let (words, is_misspelt) = unnamed(context)?;
     is_misspelt.then(|| words.text(", but its code names no handler for it."))
 }
 
 /// A signal that has come before the code asks for it.
-fn kept(around: &Surroundings) -> Option<Words> {
-    let (words, is_misspelt) = unnamed(around)?;
+fn kept(context: &ExplainContext) -> Option<Words> {
+    let (words, is_misspelt) = unnamed(context)?;
     let later = ". Its code has not asked for it yet, and may read it later. Sent again, it would arrive twice.";
     (!is_misspelt).then(|| words.text(later))
 }
@@ -241,9 +267,9 @@ fn pending(workflow: &Workflow) -> Words {
 }
 
 /// Whether somebody is there to handle the news.
-fn workers(finding: Finding, workflow: &Workflow, around: &Surroundings) -> Finding {
+fn workers(finding: Finding, workflow: &Workflow, context: &ExplainContext) -> Finding {
     let name = workflow.queue_name();
-    let Some(queue) = around.queue(&name) else {
+    let Some(queue) = context.queue(&name) else {
         return finding;
     };
     match queue.workers() {

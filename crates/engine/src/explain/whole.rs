@@ -2,15 +2,15 @@
 
 use proto::steadfast::api::v1::{ActionKind, Condition, Level, Reason};
 
-use super::around::Surroundings;
+use super::context::ExplainContext;
 use super::words::{Words, say};
 use super::workflow::{Origin, Pause, Workflow};
 use super::{Finding, action};
 use crate::values::time::Timestamp;
 use crate::workflows::workflow::state::FirstTask;
 
-pub(super) fn refuses_writes(around: &Surroundings) -> Option<Finding> {
-    around.fault.as_deref().map(refuses)
+pub(super) fn refuses_writes(context: &ExplainContext) -> Option<Finding> {
+    context.fault.as_deref().map(refuses)
 }
 
 pub(super) fn refuses(fault: &str) -> Finding {

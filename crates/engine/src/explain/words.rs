@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use jiff::tz::TimeZone;
-use prose::cut;
 pub(super) use proto::steadfast::api::v1::link::Target;
 use proto::steadfast::api::v1::span::Value;
 use proto::steadfast::api::v1::{Link, Span, Text};
 use proto::steadfast::jobs::v1::JobKey;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::failure::v1::Failure;
+use text::cut;
 
 use crate::machine::job_queue;
 use crate::values::time::{self, Timestamp};
@@ -148,7 +148,7 @@ pub(super) fn workflow(id: &str, run_id: &str) -> Target {
 
 /// A child by its id, with its link. An id that an SDK has generated says nothing, so the type comes before it.
 pub(super) fn child_link(kind: &str, id: &str, run_id: &str) -> Words {
-    let words = if sdks::is_generated_id(id) {
+    let words = if sdk_failures::is_generated_id(id) {
         Words::default().code(kind).text(" ")
     } else {
         Words::default()
@@ -158,8 +158,9 @@ pub(super) fn child_link(kind: &str, id: &str, run_id: &str) -> Words {
 
 /// "`could not charge` in `pay, line 7`, caused by `Connection refused`"
 pub(super) fn error_in_code(failure: &Failure) -> Words {
-    let (error, cause) = sdks::failure::parts(failure);
-    let place = sdks::failure::place(failure).map(|place| say(" in ").code(place.to_string()));
+    let (error, cause) = sdk_failures::failure::parts(failure);
+    let place =
+        sdk_failures::failure::place(failure).map(|place| say(" in ").code(place.to_string()));
     let cause = cause.map(|cause| say(", caused by ").code(cause));
     place.into_iter().chain(cause).fold(Words::default().code(error), Words::words)
 }
@@ -178,7 +179,7 @@ pub fn plain(text: &Text, zone: &TimeZone) -> String {
         .map(|value| match value {
             Value::Text(text) | Value::Code(text) => text.replace(['\n', '\r'], " "),
             Value::Time(time) => clock(Timestamp::from_proto(time), zone),
-            Value::Duration(span) => prose::duration::precise(time::duration(Some(span))),
+            Value::Duration(span) => text::duration::precise(time::duration(Some(span))),
         })
         .collect()
 }

@@ -15,8 +15,8 @@ use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
-use sdks::small::{FailedCall, Timer};
-use sdks::{failure, said};
+use sdk_failures::small::{FailedCall, Timer};
+use sdk_failures::{failure, said};
 
 use super::limit;
 use super::problem::Group;
@@ -28,6 +28,7 @@ use crate::values::ids::EventId;
 use crate::values::time::{Timestamp, duration};
 use crate::workflows::workflow::state::activity::Activity as PendingActivity;
 use crate::workflows::workflow::state::sizes::Filling;
+use crate::workflows::workflow::state::warnings::Warnings;
 use crate::workflows::workflow::state::{FirstTask, Problem};
 use crate::workflows::workflow::{Cause, State};
 
@@ -72,6 +73,10 @@ pub struct Workflow {
     pub(super) retries: Vec<Retry>,
     /// The signals that its code waits for with a timeout, and until when. Only the small SDK's timers say this.
     pub(super) awaited_signals: Vec<(String, Timestamp)>,
+    /// When the next wait of the small SDK for a condition times out.
+    pub(super) condition_timeout: Option<Timestamp>,
+    pub(super) has_signals: bool,
+    pub(super) warnings: Option<Arc<Warnings>>,
     /// Updates that its code has accepted and not completed.
     pub(super) update_count: usize,
     /// Whether a workflow task was completed.
@@ -283,6 +288,9 @@ impl Workflow {
             timer_count: timers().count(),
             retries: Retry::all(state),
             awaited_signals: awaited_signals(state),
+            condition_timeout: condition_timeout(state),
+            has_signals: core.signal_count > 0,
+            warnings: core.warnings.clone(),
             update_count: state.updates.len(),
             unstarted: limit::unstarted(Limited::Workflow(state), None),
             has_run: core.previous_started_event_id > 0,
@@ -368,6 +376,10 @@ impl Workflow {
         &self.id
     }
 
+    pub fn has_cron(&self) -> bool {
+        !self.origin.cron.is_empty()
+    }
+
     /// Whether it has ended.
     pub fn is_closed(&self) -> bool {
         self.close.is_some()
@@ -404,13 +416,19 @@ impl Workflow {
 
     /// Whether only its code can say what it waits for.
     pub fn waits_for_news(&self) -> bool {
-        self.close.is_none()
-            && self.has_run
-            && self.pause.is_none()
-            && self.task.is_none()
+        self.is_between_tasks()
             && self.activity_count == 0
             && self.child_count == 0
             && self.operations.is_empty()
+    }
+
+    /// Whether it has received signals, and a worker could say at once if its code has read them.
+    pub fn may_have_unread_signals(&self) -> bool {
+        self.has_signals && self.is_between_tasks()
+    }
+
+    fn is_between_tasks(&self) -> bool {
+        self.close.is_none() && self.has_run && self.pause.is_none() && self.task.is_none()
     }
 
     pub(super) fn queue_name(&self) -> QueueName {
@@ -454,6 +472,11 @@ fn awaited_signals(state: &State) -> Vec<(String, Timestamp)> {
         _ => None,
     });
     awaited.take(LOOKED_AT_MAX).collect()
+}
+
+fn condition_timeout(state: &State) -> Option<Timestamp> {
+    let timers = state.timers.iter().filter(|(id, _)| Timer::read(id) == Some(Timer::Until));
+    timers.filter_map(|(_, timer)| timer.fires_at).min()
 }
 
 impl Origin {
@@ -534,7 +557,7 @@ impl Activity {
 /// An attempt after a failure counts as an activity in trouble until it sends heartbeats: its worker may fail to open the session.
 fn is_open_session(activity: &PendingActivity) -> bool {
     let has_opened = activity.attempt == 1 || activity.heartbeat_time.is_some();
-    activity.type_name() == sdks::session::CREATION_ACTIVITY
+    activity.type_name() == sdk_failures::session::CREATION_ACTIVITY
         && activity.started.is_some()
         && has_opened
 }

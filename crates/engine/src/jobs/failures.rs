@@ -7,7 +7,7 @@ use proto::steadfast::jobs::v1::{ErrorGroup, Errors, FailedAttempt};
 
 use super::job::OpenJob;
 use super::transaction::{Decided, Transaction, until};
-use crate::values::formats::queue_set::JobNumber;
+use crate::values::formats::queue_set::{JobNumber, StoredJob};
 
 /// How long failures of removed jobs count after the last of them. Nobody can clear them by a retry.
 pub(crate) const REMOVED_FAILURES_FOR: Duration = Duration::from_secs(60 * 60);
@@ -18,12 +18,20 @@ const CHARS_MAX: usize = 300;
 
 /// What errors share that differ only in ids and addresses, in one line.
 pub(super) fn form_of(error: &str) -> String {
-    let form = prose::fingerprint(&error[..error.floor_char_boundary(8 * CHARS_MAX)]);
-    prose::cut(&Vec::from_iter(form.split_whitespace()).join(" "), CHARS_MAX)
+    let form = text::fingerprint(&error[..error.floor_char_boundary(8 * CHARS_MAX)]);
+    text::cut(&Vec::from_iter(form.split_whitespace()).join(" "), CHARS_MAX)
 }
 
 pub(super) fn beginning_of(error: &str) -> String {
-    prose::cut(error, CHARS_MAX)
+    text::cut(error, CHARS_MAX)
+}
+
+/// `ErrorGroup.is_recurring` for a job.
+pub(super) fn recurrence(stored: &StoredJob) -> Option<bool> {
+    let job = &stored.job;
+    let is_scheduled = job.requester.as_ref().is_some_and(|it| it.schedule_id.is_some());
+    let stands_alone = stored.is_orphan || stored.action.as_ref().is_some_and(|it| it.is_backfill);
+    ((is_scheduled || job.scheduler_id.is_some()) && !stands_alone).then_some(true)
 }
 
 impl OpenJob {
@@ -71,8 +79,10 @@ impl Transaction<'_> {
         let (key, at) = (self.keys(job.queue).removed_failures(), self.time.of_jobs);
         let mut removed = self.get::<Errors>(&key)?.unwrap_or_default().removed;
         removed.retain(|it| Duration::from_millis(until(at, it.last_at)) < REMOVED_FAILURES_FOR);
-        let form = form_of(job.error());
-        let before = removed.iter().position(|it| it.form == form).map(|at| removed.remove(at));
+        let (form, is_recurring) = (form_of(job.error()), recurrence(&job.stored));
+        let before =
+            removed.iter().position(|it| it.form == form && it.is_recurring == is_recurring);
+        let before = before.map(|at| removed.remove(at));
         let (count, first_at) = before.map_or((0, at), |before| (before.count, before.first_at));
         let latest = ErrorGroup {
             form,
@@ -82,6 +92,7 @@ impl Transaction<'_> {
             job_id: job.id.clone(),
             error: beginning_of(job.error()),
             attempts_made: job.attempts_made,
+            is_recurring,
         };
         removed.insert(0, latest);
         removed.truncate(REMOVED_FORMS_MAX);

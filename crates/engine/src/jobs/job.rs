@@ -16,11 +16,11 @@ use super::transaction::{Decided, Queue, Stop, Transaction, at_latest, decode, j
 use crate::machine::JobNewsKind;
 use crate::values::formats::queue_set::{JobNumber, LineEntry, Lock, StoredGroup, StoredJob};
 
-/// If the first job of a line must be read, so many are.
+/// If the first job of a line must be read, this many are.
 const READ_AHEAD: usize = if cfg!(test) { 2 } else { 64 };
 /// Jobs are loaded together until their data has this size.
 const TOGETHER_BYTES: u64 = 1 << 20;
-/// A log with at most so many lines goes with its job. A longer one is read and removed later, a page at a time.
+/// A log with at most this many lines goes with its job. A longer one is read and removed later, a page at a time.
 const SHORT_LOG: u64 = if cfg!(test) { 2 } else { 8 };
 
 pub(super) struct OpenJob {
@@ -47,7 +47,22 @@ impl DerefMut for OpenJob {
     }
 }
 
+impl StoredJob {
+    /// The attempts that people count: also those that have stalled or still run, but none that was given back.
+    pub(super) fn attempt_count(&self) -> u32 {
+        let job = &self.job;
+        let running = u32::from(job.locked_until.is_some());
+        let counted = job.attempts_made.saturating_add(job.stalled_count).saturating_add(running);
+        counted.min(job.attempts_started)
+    }
+}
+
 impl OpenJob {
+    /// The schedule that has added it.
+    pub(super) fn schedule_id(&self) -> Option<&str> {
+        self.requester.as_ref()?.schedule_id.as_deref()
+    }
+
     pub(super) fn event(&self, name: &str, previous: JobState) -> Event {
         Event { previous: previous.into(), ..job_event(name, &self.id) }
     }
@@ -170,6 +185,11 @@ impl Transaction<'_> {
             show_lock(&mut job.stored.job, lock);
         }
         Ok(Some(job))
+    }
+
+    /// The job with this number, unless it has ended.
+    pub(super) fn load_open(&mut self, queue: Queue, number: u64) -> Decided<Option<OpenJob>> {
+        Ok(self.load(queue, number)?.filter(|job| job.finished_at.is_none()))
     }
 
     fn load_row(&mut self, queue: Queue, number: u64) -> Decided<Option<OpenJob>> {
@@ -356,12 +376,14 @@ impl Transaction<'_> {
 
     /// Deletes the rows of a job that is in no line.
     pub(super) fn delete(&mut self, job: &OpenJob) -> Decided<()> {
-        if job.finished_at.is_none() {
-            self.tell_requester(job, || JobNewsKind::Removed(()))?;
-        }
         self.remove_retrying(job);
         let keys = self.keys(job.queue);
         self.remove_row_and_id(job.queue, job.number, &job.id);
+        if job.finished_at.is_none() {
+            self.tell_requester(job, || JobNewsKind::Removed(()))?;
+            self.close_run(job)?;
+            self.close_scheduled(job)?;
+        }
         job.stored.large_keys(keys, job.number).for_each(|key| self.remove(key));
         if job.stored.end_line > SHORT_LOG {
             self.remove_all(keys.log(job.number).done())?;

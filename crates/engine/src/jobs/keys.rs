@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use prost::Message as _;
-use proto::steadfast::jobs::v1::{ChildState, JobState};
+use proto::steadfast::jobs::v1::{ChildState, JobState, Scheduler};
 
 use super::refusal::Refusal;
 pub(super) use crate::owned_rows::key::{
@@ -173,6 +173,35 @@ impl Keys {
         self.of(10)
     }
 
+    pub(super) fn scheduler_time(self, scheduler: &Scheduler) -> Bytes {
+        self.scheduler_times().signed(scheduler.next_at()).text(&scheduler.id).done()
+    }
+
+    /// A `SchedulerHealth`.
+    pub(super) fn health(self, scheduler: &str) -> Bytes {
+        self.of(17).text(scheduler).done()
+    }
+
+    /// By number: a `RecurringRun` that has ended.
+    pub(super) fn runs(self, scheduler: &str) -> Key {
+        self.of(18).text(scheduler).bytes(&[0xFF])
+    }
+
+    /// A `ScheduleJobs`.
+    pub(super) fn schedule(self, id: &str) -> Bytes {
+        self.of(19).text(id).done()
+    }
+
+    /// By number: a `JobNumber` for each job of a schedule that has not ended.
+    pub(super) fn open_jobs(self, schedule: &str) -> Key {
+        self.of(20).text(schedule).bytes(&[0xFF])
+    }
+
+    /// A `JobTimer`.
+    pub(super) fn timer(self, job: u64) -> Bytes {
+        self.of(21).number(job).done()
+    }
+
     /// By the id of its last event: an `EventBatch`.
     pub(super) fn events(self) -> Key {
         self.of(11)
@@ -206,6 +235,14 @@ impl Keys {
 /// Whether a row of a set is a job.
 pub fn is_job_row(key: &[u8]) -> bool {
     matches!(key, [4, _, _, _, _, 1, ..])
+}
+
+pub(super) fn is_schedule_row(key: &[u8]) -> bool {
+    matches!(key, [4, _, _, _, _, 19, ..])
+}
+
+pub(super) fn is_timer_row(key: &[u8]) -> bool {
+    matches!(key, [4, _, _, _, _, 21, ..])
 }
 
 /// Whether a row of a set is the head of a queue.

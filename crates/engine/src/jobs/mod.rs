@@ -8,6 +8,7 @@
 //! - [`job`]: a job, and its place in a line. [`large`]: its large values. [`operations`]: the rule of each operation.
 //! - [`notes`]: what sets tell each other. [`wake_ups`]: workers that were told of a job. [`repeats`]: takes that were sent again.
 //! - [`failures`]: what a queue remembers of failures. [`attendance`]: its clients.
+//! - [`due_times`], [`health`]: when a scheduler is due, and whether its jobs succeed.
 //! - [`request`]: jobs that workflows and schedules add. `lost`: what a lost site has done.
 //! - [`read`]: the operations that need nothing but the store. [`lookup`]: finds an id in all queues.
 //! - [`mod@validate`], [`class`], [`refusal`]: which operations are allowed, and the errors.
@@ -16,7 +17,9 @@
 
 mod attendance;
 mod class;
+mod due_times;
 mod failures;
+mod health;
 mod job;
 mod keys;
 mod large;
@@ -38,6 +41,7 @@ mod waits;
 mod wake_ups;
 
 pub use class::Class;
+pub use due_times::needs_new_nodes;
 pub(crate) use failures::REMOVED_FAILURES_FOR;
 pub use keys::{is_job_row, is_queue_row};
 pub use proto::steadfast::jobs::v1 as api;

@@ -35,6 +35,10 @@ pub enum Refusal {
     SchedulerCollision,
     #[error("the jobs for the scheduler's next times exist already")]
     SchedulerBusy,
+    #[error("the whole queue {0} is paused; resume it with `steadfast job resume`")]
+    QueuePaused(String),
+    #[error("the scheduler allows no overlap, and its job {0} has not ended")]
+    Overlaps(String),
     #[error("the group {0} is full")]
     GroupFull(String),
     #[error("the queue has active jobs")]
@@ -65,7 +69,7 @@ impl Refusal {
             Self::JobNotFound(_) => "job-not-found",
             Self::LockLost(_) => "lock-lost",
             Self::LockMismatch(_) => "lock-mismatch",
-            Self::WrongState(..) | Self::HasMoved(_) => "wrong-state",
+            Self::WrongState(..) | Self::HasMoved(_) | Self::QueuePaused(_) => "wrong-state",
             Self::Locked(_) => "locked",
             Self::PendingChildren(_) => "pending-children",
             Self::FailedChildren(_) => "failed-children",
@@ -73,7 +77,7 @@ impl Refusal {
             Self::ParentTaken(_) => "parent-taken",
             Self::OfScheduler(_) => "of-scheduler",
             Self::SchedulerCollision => "scheduler-collision",
-            Self::SchedulerBusy => "scheduler-busy",
+            Self::SchedulerBusy | Self::Overlaps(_) => "scheduler-busy",
             Self::GroupFull(_) => "group-full",
             Self::ActiveJobs => "active-jobs",
             Self::KeyReused => "key-reused",

@@ -1,21 +1,33 @@
 //! A workflow or a schedule adds a job, or withdraws it (docs/guides/jobs-and-workflows.md). Its message becomes a batch.
+//! So does the request of a person to change a scheduler.
 //!
 //! Each job has a session of its own. So a repeated message adds no second job, and one that comes after the withdrawal adds
 //! none.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use prost::Message as _;
+use proto::steadfast::api::v1::{ChangeRecurringWorkRequest, RecurringAction, RecurringKey};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    Batch, JobKey, Json, Keep, NewJob, Operation, Outcome, Remove, outcome,
+    Batch, ChangeScheduler, JobKey, Json, Keep, NewJob, Operation, Outcome, Remove, Requester,
+    outcome,
 };
 use proto::temporal::api::common::v1::{Payload, Payloads};
+use ring::digest::{SHA256, digest};
+use serde_json::{Value, json};
 
 use super::refusal::Refusal;
 use super::{set_of, validate};
 use crate::machine::{JobRequest, MessageAnswer, task_queue_of};
+use crate::values::formats::machine::JobAction;
 use crate::values::limits::Limits;
+use crate::values::time::duration;
 
 /// Each principal has its own sessions with this prefix: the server puts the principal's name after it, in quotes.
 pub const OWN_SESSION: &str = "own:";
+/// The numbers of the kept jobs of a schedule are one row.
+const KEEP_LAST_MAX: u32 = 1000;
 
 /// The batch for a request, or for the notes of a set.
 ///
@@ -25,7 +37,7 @@ pub fn batch(request: JobRequest, limits: &Limits) -> Result<Batch, MessageAnswe
     if !request.notes.is_empty() {
         return Ok(Batch { operations: request.notes, ..Batch::default() });
     }
-    let operation = operation(&request, limits)
+    let (operation, action) = operation(&request, limits)
         .map_err(|refusal| MessageAnswer::JobRefused(refusal.to_string()))?;
     let JobRequest { requester, job, .. } = request;
     Ok(Batch {
@@ -36,8 +48,32 @@ pub fn batch(request: JobRequest, limits: &Limits) -> Result<Batch, MessageAnswe
             requester.run_id, requester.number, job.id
         ),
         requester: Some(Box::new(requester)),
+        action: action.encode_to_vec().into(),
         ..Batch::default()
     })
+}
+
+/// The batch for a valid request about a scheduler. Its session keeps a repeat from taking effect.
+pub fn scheduler_change(key: &RecurringKey, request: &ChangeRecurringWorkRequest) -> Batch {
+    let mut change = ChangeScheduler { id: key.id.clone(), ..ChangeScheduler::default() };
+    match request.action() {
+        RecurringAction::Unspecified => {}
+        RecurringAction::Run => change.run = true,
+        RecurringAction::Pause => {
+            (change.paused, change.reason) = (Some(true), request.reason.clone())
+        }
+        RecurringAction::Resume => change.paused = Some(false),
+        RecurringAction::SetGracePeriod => {
+            change.grace_ms = duration(request.grace_period.as_ref()).as_millis().try_into().ok();
+        }
+    }
+    let (queue, kind) = (key.job_queue.clone(), Some(Kind::ChangeScheduler(change)));
+    let name = URL_SAFE_NO_PAD.encode(digest(&SHA256, &request.encode_to_vec()));
+    Batch {
+        operations: vec![Operation { queue, number: 1, is_repeat: false, kind }],
+        session: format!("{OWN_SESSION}server {name}"),
+        ..Batch::default()
+    }
 }
 
 /// Checks the job that a schedule would add.
@@ -46,17 +82,19 @@ pub fn batch(request: JobRequest, limits: &Limits) -> Result<Batch, MessageAnswe
 /// What is wrong with it.
 pub fn check(queue: &str, input: Option<Payloads>, limits: &Limits) -> Result<(), Refusal> {
     let job = JobKey { queue: queue.to_owned(), id: "any".to_owned() };
-    operation(&JobRequest { job, input, ..JobRequest::default() }, limits).map(drop)
+    let requester = Requester { schedule_id: Some(String::new()), ..Requester::default() };
+    operation(&JobRequest { requester, job, input, ..JobRequest::default() }, limits).map(drop)
 }
 
-fn operation(request: &JobRequest, limits: &Limits) -> Result<Operation, Refusal> {
+fn operation(request: &JobRequest, limits: &Limits) -> Result<(Operation, JobAction), Refusal> {
+    let mut action = request.action.clone().unwrap_or_default();
     let (number, kind) = match request.withdraws {
-        false => (1, Kind::Add(new_job(request)?)),
+        false => (1, Kind::Add(new_job(request, &mut action)?)),
         true => (2, Kind::Remove(Remove { id: request.job.id.clone(), ..Remove::default() })),
     };
     let operation =
         Operation { queue: request.job.queue.clone(), number, is_repeat: false, kind: Some(kind) };
-    validate(&operation, set_of(&operation.queue), limits).map(|()| operation)
+    validate(&operation, set_of(&operation.queue), limits).map(|()| (operation, action))
 }
 
 /// The answer to a request for a queue, whose batch had these outcomes.
@@ -67,7 +105,8 @@ pub fn answer(queue: &str, outcomes: Vec<Outcome>) -> MessageAnswer {
     }
 }
 
-fn new_job(request: &JobRequest) -> Result<NewJob, Refusal> {
+/// The options of the job may change the action.
+fn new_job(request: &JobRequest, action: &mut JobAction) -> Result<NewJob, Refusal> {
     let (data, options) = match request.input.as_ref().map_or(&[][..], |input| &input.payloads) {
         [] => (None, None),
         [data] => (json_of(data)?, None),
@@ -76,9 +115,65 @@ fn new_job(request: &JobRequest) -> Result<NewJob, Refusal> {
             return Err(Refusal::invalid("it has at most two arguments: its data and its options"));
         }
     };
-    let options: NewJob = serde_json::from_str(options.unwrap_or("{}")).map_err(|error| {
-        Refusal::invalid(format!("the second argument has no valid options: {error}"))
-    })?;
+    let mut options: Value = serde_json::from_str(options.unwrap_or("{}")).map_err(bad_options)?;
+    let is_scheduled = request.requester.schedule_id.is_some();
+    if is_scheduled {
+        action.keep_last = take_keep_last(&mut options)?;
+    }
+    let mut job = with_options(options)?;
+    if job.attempts > 0 {
+        action.retry_policy = None;
+    } else if let Some(policy) = &action.retry_policy {
+        let limit = Some(policy.maximum_attempts).filter(|limit| *limit > 0);
+        job.attempts = limit.unwrap_or(i32::MAX).unsigned_abs();
+    }
+    // A workflow keeps the result and the error, so its job need not stay.
+    let none = (!is_scheduled).then(|| Keep { count: Some(0), ..Keep::default() });
+    Ok(NewJob {
+        name: request.name.clone(),
+        id: Some(request.job.id.clone()),
+        data: data.map(|text| Json { text: text.to_owned() }),
+        keep_completed: job.keep_completed.or(none),
+        keep_failed: job.keep_failed.or(none),
+        ..job
+    })
+}
+
+fn bad_options(error: serde_json::Error) -> Refusal {
+    Refusal::invalid(format!("the second argument has no valid options: {error}"))
+}
+
+fn take_keep_last(options: &mut Value) -> Result<Option<u32>, Refusal> {
+    let Some(given) = options.as_object_mut().and_then(|all| all.remove("keepLast")) else {
+        return Ok(None);
+    };
+    match serde_json::from_value::<u32>(given) {
+        Ok(count @ 1..=KEEP_LAST_MAX) => Ok(Some(count)),
+        _ => Err(Refusal::invalid(format!("`keepLast` must be from 1 to {KEEP_LAST_MAX}"))),
+    }
+}
+
+/// Turns BullMQ's two forms of a backoff into that of the protocol.
+fn respell_backoff(backoff: &mut Value) {
+    let is_exponential = backoff["type"] == "exponential";
+    if backoff.is_number() {
+        *backoff = json!({"delayMs": backoff.take()});
+    } else if (is_exponential || backoff["type"] == "fixed")
+        && let Some(fields) = backoff.as_object_mut()
+    {
+        fields.remove("type");
+        fields.insert("exponential".to_owned(), is_exponential.into());
+        if let Some(delay) = fields.remove("delay") {
+            fields.insert("delayMs".to_owned(), delay);
+        }
+    }
+}
+
+fn with_options(mut options: Value) -> Result<NewJob, Refusal> {
+    if let Some(backoff) = options.get_mut("backoff") {
+        respell_backoff(backoff);
+    }
+    let options: NewJob = serde_json::from_value(options).map_err(bad_options)?;
     let NewJob { delay_ms, priority, lifo, attempts, backoff, keep_completed, keep_failed, .. } =
         options;
     let allowed = NewJob {
@@ -94,19 +189,10 @@ fn new_job(request: &JobRequest) -> Result<NewJob, Refusal> {
     };
     if allowed != options {
         return Err(Refusal::invalid(
-            "its options are delayMs, priority, lifo, group, attempts, backoff, keepCompleted and keepFailed",
+            "its options are delayMs, priority, lifo, group, attempts, backoff, keepCompleted, keepFailed and, for a schedule, keepLast",
         ));
     }
-    // A workflow keeps the result and the error. A schedule does not, so its failed jobs stay.
-    let none = Some(Keep { count: Some(0), ..Keep::default() });
-    Ok(NewJob {
-        name: request.name.clone(),
-        id: Some(request.job.id.clone()),
-        data: data.map(|text| Json { text: text.to_owned() }),
-        keep_completed: keep_completed.or(none),
-        keep_failed: keep_failed.or(none.filter(|_| request.requester.schedule_id.is_none())),
-        ..allowed
-    })
+    Ok(allowed)
 }
 
 /// `None` for a payload without a value.

@@ -16,7 +16,7 @@ use crate::values::formats::queue_set::{Receipt, Session};
 
 /// How long a session lasts after its last change.
 const LIFETIME_MS: i64 = 60 * 60 * 1000;
-/// Beyond so many bytes, the oldest outcomes count as confirmed. A caller with 1,000 open calls needs far fewer.
+/// Beyond this many bytes, the oldest outcomes count as confirmed. A caller with 1,000 open calls needs far fewer.
 const RECEIPTS_BYTES: usize = 4 << 20;
 
 /// Whether an operation needs a receipt. The lock of a job says who has taken it, and a lock may be extended or checked twice.

@@ -21,7 +21,7 @@ use super::session::needs_receipt;
 use super::transaction::{Decided, OpenQueue, Stop, Times, Transaction, at_latest, later};
 use super::waits::{Awaited, Task, Waits};
 use super::wake_ups::WakeUps;
-use crate::machine::{Envelope, JobRequest, Observation, StartOutcome};
+use crate::machine::{AddressedMessage, JobRequest, Observation, StartOutcome};
 use crate::owned_rows::driver::{Driver, Receipt};
 use crate::owned_rows::rules::Rules;
 use crate::owned_rows::{Advanced, Ticket};
@@ -31,9 +31,9 @@ use crate::values::ids::Now;
 use crate::values::time::Timestamp;
 use crate::{Env, machine};
 
-/// After so many uses of rows, the set begins no further operation in this round. They take about a millisecond.
+/// After this many uses of rows, the set begins no further operation in this round. They take about a millisecond.
 const ROUND_USES: usize = if cfg!(test) { 64 } else { 1_000 };
-/// A batch takes no further job when its outcomes have so many bytes. Without this, a small batch could ask for gigabytes.
+/// A batch takes no further job when its outcomes have this many bytes. Without this, a small batch could ask for gigabytes.
 const ANSWER_BYTES: usize = 16 << 20;
 const WAIT_MAX_MS: u64 = 60_000;
 const TIDY_AGAIN_AFTER: Duration = Duration::from_secs(60);
@@ -71,7 +71,7 @@ struct Round<'r> {
 /// What an operation needs to know of its task, and what the task learns besides the outcome. As in [`Transaction`].
 struct Turn {
     is_answer_full: bool,
-    only_looks: bool,
+    only_peeks: bool,
     again_at: Option<i64>,
 }
 
@@ -167,7 +167,7 @@ impl State {
             }
             self.write_events(&mut round);
         }
-        round.advanced.messages = self.driver.messages(round.now.time, envelope);
+        round.advanced.messages = self.driver.messages(round.now.time, addressed);
         if round.ended != (0, 0) {
             let [completed, failed] =
                 [round.ended.0, round.ended.1].map(|count| count.try_into().unwrap_or(u32::MAX));
@@ -262,7 +262,7 @@ impl State {
             let is_replaced = self.repeats.has_repeat_of(&batch.session, operation);
             let mut turn = Turn {
                 is_answer_full: is_replaced || task.outcome_bytes >= ANSWER_BYTES,
-                only_looks: task.locks_until.is_some_and(|end| end < now),
+                only_peeks: task.locks_until.is_some_and(|end| end < now),
                 again_at: None,
             };
             let outcome = match self.decide(batch, operation, session.as_deref(), round, &mut turn)
@@ -370,7 +370,7 @@ impl State {
         let mut is_repeat = false;
         let decided = self.transact(batch, operation, round, |transaction| {
             transaction.is_answer_full = turn.is_answer_full;
-            transaction.only_looks = turn.only_looks;
+            transaction.only_peeks = turn.only_peeks;
             let recalled =
                 session.map(|session| transaction.recall(session)).transpose()?.flatten();
             is_repeat = recalled.is_some();
@@ -585,7 +585,7 @@ impl Rules for State {
     }
 }
 
-fn envelope((namespace_id, set): (Uuid, &str), seq: u64, row: Bytes) -> Option<Envelope> {
+fn addressed((namespace_id, set): (Uuid, &str), seq: u64, row: Bytes) -> Option<AddressedMessage> {
     let OutboxEntry { to, message, notes, .. } = OutboxEntry::decode(row).ok()?;
     if let Some(notes) = notes {
         let mut request = JobRequest::default();
@@ -596,7 +596,14 @@ fn envelope((namespace_id, set): (Uuid, &str), seq: u64, row: Bytes) -> Option<E
     let kind =
         if to.schedule_id.is_some() { machine::Kind::Schedule } else { machine::Kind::Workflow };
     let run_id = Uuid::parse_str(&to.run_id).ok();
-    Some(Envelope { seq, namespace_id, kind, id: to.workflow_id, run_id, message: message.kind? })
+    Some(AddressedMessage {
+        seq,
+        namespace_id,
+        kind,
+        id: to.workflow_id,
+        run_id,
+        message: message.kind?,
+    })
 }
 
 /// Whether a transaction has changed rows.

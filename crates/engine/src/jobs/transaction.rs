@@ -79,7 +79,7 @@ pub(super) struct Transaction<'t> {
     /// The outcomes before it in the batch are so large that it may return no job, and no outcome of an earlier batch.
     pub(super) is_answer_full: bool,
     /// A `take` locks no job, but says whether it could.
-    pub(super) only_looks: bool,
+    pub(super) only_peeks: bool,
     /// When an operation that has found nothing may find something, although nobody changes its queue.
     pub(super) again_at: Option<i64>,
     /// Set if the next expiry of the set may have changed.
@@ -106,7 +106,7 @@ impl<'t> Transaction<'t> {
             batch,
             operation,
             is_answer_full: false,
-            only_looks: false,
+            only_peeks: false,
             again_at: None,
             next_expiry: None,
             has_posted: false,
@@ -167,6 +167,11 @@ impl<'t> Transaction<'t> {
             return Ok(None);
         };
         Ok(Some(self.open(name, decode(stored.clone())?, stored)))
+    }
+
+    /// The queue with this name, unless the row with this key is left from an earlier one.
+    pub(super) fn queue_with_row(&mut self, name: &str, key: &[u8]) -> Decided<Option<Queue>> {
+        Ok(self.queue(name)?.filter(|queue| key.starts_with(&self.keys(*queue).all().done())))
     }
 
     pub(super) fn queue_or_new(&mut self, name: &str) -> Decided<Queue> {
@@ -231,14 +236,18 @@ impl<'t> Transaction<'t> {
         self.add_expiry(key, at, Bytes::new())
     }
 
+    /// Takes [`Self::expire`] back.
+    pub(super) fn cancel_expiry(&mut self, key: &[u8], at: i64) {
+        self.remove(keys::expiries().signed(expiry_time(at)).bytes(key).done());
+    }
+
     /// Has all rows with this prefix removed soon. Nothing may lead to them any more.
     pub(super) fn remove_all(&mut self, prefix: Bytes) -> Decided<()> {
         self.add_expiry(&prefix, self.time.now, Bytes::from_static(&[1]))
     }
 
     fn add_expiry(&mut self, key: &[u8], at: i64, value: Bytes) -> Decided<()> {
-        // One commit deals with all expiries of a second.
-        let at = at.saturating_add(999) / 1000 * 1000;
+        let at = expiry_time(at);
         let set = self.set_head()?;
         if set.next_expiry.is_none_or(|next| at < next) {
             self.set_next_expiry(Some(at))?;
@@ -302,6 +311,11 @@ impl QueueHead {
     pub(super) fn ready(&self) -> u64 {
         self.counts.waiting + self.counts.prioritized
     }
+}
+
+/// One commit deals with all expiries of a second.
+fn expiry_time(at: i64) -> i64 {
+    at.saturating_add(999) / 1000 * 1000
 }
 
 /// A time plus milliseconds.

@@ -9,7 +9,8 @@ use proto::steadfast::jobs::v1::{
 };
 use serde::de::IgnoredAny;
 
-use super::operations::{REMOVAL, cron_of, event_id};
+use super::due_times::cron_of;
+use super::operations::{REMOVAL, event_id};
 use super::refusal::Refusal;
 use super::{keys, set_of};
 use crate::machine::job_queue;
@@ -25,6 +26,7 @@ const NAMED_MAX: usize = 1000;
 /// For times and durations in milliseconds: the largest integer of JavaScript.
 const MILLIS_MAX: u64 = (1 << 53) - 1;
 const METRICS_MINUTES_MAX: u32 = 366 * 24 * 60;
+const GRACE_MAX_MS: u64 = proto::GRACE_PERIODS.end().as_secs() * 1000;
 
 type Checked = Result<(), Refusal>;
 
@@ -80,6 +82,10 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
             optional_name("group", &hold.group).and(millis("durationMs", hold.duration_ms))
         }
         Kind::UpsertScheduler(scheduler) => check.scheduler(scheduler),
+        Kind::ChangeScheduler(change) => {
+            name("id", &change.id).and(size("`reason`", change.reason.len(), NAME_MAX))?;
+            holds(change.grace_ms() <= GRACE_MAX_MS, "`graceMs` must be at most 366 days")
+        }
         Kind::AdvanceScheduler(advance) => {
             time("nextAt", advance.next_at).and(check.json("the options", &advance.options))
         }
@@ -228,6 +234,10 @@ impl Check<'_> {
             .and(optional_name("timeZone", &scheduler.time_zone))?;
         self.json("the options", &scheduler.next_options)?;
         cron_of(scheduler)?;
+        holds(
+            !scheduler.no_overlap() || scheduler.next_options.is_none(),
+            "`noOverlap` is not for a scheduler with `nextOptions`",
+        )?;
         let job = scheduler.job.as_ref().ok_or_else(|| Refusal::invalid("`job` is missing"))?;
         let is_plain = job.id.is_none()
             && job.queue.is_none()

@@ -7,7 +7,7 @@ use proto::steadfast::jobs::v1::{Batch, Outcome, RateLimit};
 
 use crate::owned_rows::Ticket;
 
-/// A worker only passes its turn on among so many of those that have waited longest. This bounds the work of one change.
+/// A worker only passes its turn on among this many of those that have waited longest. This bounds the work of one change.
 const PASSED_AMONG: usize = 200;
 
 /// A batch that has not been answered.
@@ -23,7 +23,7 @@ pub(super) struct Task {
     pub(super) until: i64,
     /// After this time, its `take` locks no job.
     pub(super) locks_until: Option<i64>,
-    /// It goes on when so many reads have ended. 0 unless its present operation has missed a row.
+    /// It goes on when this many reads have ended. 0 unless its present operation has missed a row.
     pub(super) needs_reads: u64,
     /// The set has given it to itself.
     pub(super) is_chore: bool,

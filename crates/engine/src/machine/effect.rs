@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use proto::temporal::api::common::v1::Priority as Wire;
 
-use super::{Envelope, FunctionOffer, Observation, OutsideCall};
+use super::{AddressedMessage, FunctionOffer, Observation, OutsideCall};
 use crate::routing::deployment::Directive;
 use crate::routing::matching::Reserved;
 use crate::values::ids::EventId;
@@ -20,7 +20,7 @@ pub enum Effect {
     Withdraw(EventId),
     /// The run is closed, so none of its tasks waits for a worker.
     WithdrawAll,
-    Send(Envelope),
+    Send(AddressedMessage),
     Call(OutsideCall),
     /// The server must call the targets of this batch operation.
     RunBatchOperation,

@@ -115,7 +115,7 @@ fn share(mut texts: Vec<&mut String>, room: &mut usize, each_max: usize) {
 
 #[cfg(test)]
 mod tests {
-    use sdks::failure::chain;
+    use sdk_failures::failure::chain;
 
     use super::*;
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use proto::temporal::api::common::v1::{Payload, Payloads};
 use uuid::Uuid;
 
-use super::{Envelope, JobRequest, Kind, Message};
+use super::{AddressedMessage, JobRequest, Kind, Message};
 
 /// The id of the set that has a queue: the tag of its name, which is the text in its first braces, as in Redis Cluster.
 pub fn set_of(queue: &str) -> &str {
@@ -19,8 +19,8 @@ pub(crate) fn json_payloads(json: impl Into<Bytes>) -> Payloads {
 }
 
 impl JobRequest {
-    pub(crate) fn into_envelope(self, seq: u64, namespace_id: Uuid) -> Envelope {
-        Envelope {
+    pub(crate) fn into_envelope(self, seq: u64, namespace_id: Uuid) -> AddressedMessage {
+        AddressedMessage {
             seq,
             namespace_id,
             kind: Kind::QueueSet,

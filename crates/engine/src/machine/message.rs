@@ -6,7 +6,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use uuid::Uuid;
 
-use super::Kind;
+use super::{Kind, job_queue};
 use crate::values::formats::machine as formats;
 pub use crate::values::formats::machine::job_news::Kind as JobNewsKind;
 pub use crate::values::formats::machine::message::Kind as Message;
@@ -19,7 +19,7 @@ pub use crate::values::formats::machine::{
 
 /// A message and its receiver.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Envelope {
+pub struct AddressedMessage {
     /// The sender's number for the message. The answer has the same number.
     pub seq: u64,
     /// The receiver's namespace.
@@ -63,6 +63,7 @@ impl Message {
             | Self::ChildAwaits(_)
             | Self::ParentAwaits(_)
             | Self::NexusOperationCompleted(_) => MessageAnswer::NotFound(()),
+            Self::ActionClosed(closed) if closed.is_from_queue() => MessageAnswer::NotFound(()),
             Self::ParentReady(())
             | Self::ParentClosedTerminate(_)
             | Self::ParentClosedRequestCancel(_)
@@ -74,6 +75,22 @@ impl Message {
             | Self::PermitRequest(_)
             | Self::ActionClosed(_) => MessageAnswer::Taken(()),
         }
+    }
+}
+
+impl ActionClosed {
+    /// Asks whether a schedule exists. No action has its number, so it changes nothing.
+    pub(crate) fn probe() -> Self {
+        Self { number: u64::MAX, ..Self::default() }
+    }
+
+    pub(crate) fn is_probe(&self) -> bool {
+        self.number == u64::MAX
+    }
+
+    /// A job queue learns from the answer whether the schedule is gone.
+    pub(crate) fn is_from_queue(&self) -> bool {
+        self.is_probe() || job_queue(&self.first_execution_run_id).is_some()
     }
 }
 

@@ -48,9 +48,9 @@ pub(crate) use long_poll::long_poll_token;
 pub use long_poll::records_seen;
 pub use loss::{Loss, LostInput};
 pub use message::{
-    ActionClosed, ChildAwaits, ChildClosed, Envelope, Inherited, JobNews, JobNewsKind, JobRequest,
-    Message, MessageAnswer, Origin, RequestCancelExternal, Sender, SignalExternal, StartChild,
-    StartScheduled, StopAction, ToChild, Watcher,
+    ActionClosed, AddressedMessage, ChildAwaits, ChildClosed, Inherited, JobNews, JobNewsKind,
+    JobRequest, Message, MessageAnswer, Origin, RequestCancelExternal, Sender, SignalExternal,
+    StartChild, StartScheduled, StopAction, ToChild, Watcher,
 };
 pub use observation::{
     ActionResult, ActivityNames, AttemptEnd, Observation, WorkflowNames, WorkflowTaskFailure,

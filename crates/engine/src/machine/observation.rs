@@ -39,7 +39,7 @@ pub enum Observation {
     },
     /// This many times of a schedule had this result.
     Schedule(ActionResult, u64),
-    /// So many jobs have completed, and so many have failed for good.
+    /// This many jobs have completed, and this many have failed for good.
     JobsEnded {
         completed: u32,
         failed: u32,
@@ -49,7 +49,7 @@ pub enum Observation {
         has_failed: bool,
     },
     StreamCreated,
-    /// A stream has got messages with so much data.
+    /// A stream has got messages with this much data.
     StreamAppended {
         bytes: u64,
     },

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use super::{Effect, Envelope, IndexRow, Kind};
+use super::{AddressedMessage, Effect, IndexRow, Kind};
 use crate::Namespace;
 use crate::values::downtime::Downtime;
 use crate::values::ids::EventId;
@@ -73,7 +73,7 @@ pub trait ExecutionState {
     }
 
     /// The message with this number. `None` if it is answered, or needs no answer any more.
-    fn message(&self, _seq: u64) -> Option<Envelope> {
+    fn message(&self, _seq: u64) -> Option<AddressedMessage> {
         None
     }
 

@@ -13,7 +13,7 @@ const CACHE_BYTES: usize = if cfg!(test) { 16 << 10 } else { 1 << 20 };
 const ROW_BYTES: usize = 160;
 /// A scan ends with the row that reaches this size.
 const SCAN_BYTES: usize = 1 << 20;
-/// So many rows are read for scans at a time, although they may need fewer.
+/// This many rows are read for scans at a time, although they may need fewer.
 const READ_AHEAD: usize = if cfg!(test) { 4 } else { 128 };
 /// How many empty ranges stay known when the rows leave.
 const GAPS_MAX: usize = 1024;

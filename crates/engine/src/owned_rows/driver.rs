@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::cache::{FoundRows, Missing, Rows};
 use super::outbox::Outbox;
 use super::{Advanced, Ticket};
-use crate::machine::{Envelope, MessageAnswer};
+use crate::machine::{AddressedMessage, MessageAnswer};
 use crate::values::time::Timestamp;
 
 /// While this many changes wait for the disk, an owner makes no further ones.
@@ -132,17 +132,17 @@ impl Driver {
         }
     }
 
-    /// The messages that can be sent now. `envelope` reads a row of the outbox, and gets the owner's namespace and id.
+    /// The messages that can be sent now. `addressed` reads a row of the outbox, and gets the owner's namespace and id.
     pub(crate) fn messages(
         &mut self,
         now: Timestamp,
-        envelope: fn((Uuid, &str), u64, Bytes) -> Option<Envelope>,
-    ) -> Vec<Envelope> {
+        addressed: fn((Uuid, &str), u64, Bytes) -> Option<AddressedMessage>,
+    ) -> Vec<AddressedMessage> {
         if !self.can_advance_outbox() {
             return Vec::new();
         }
-        let envelope = |seq, row| envelope((self.namespace_id, &self.id), seq, row);
-        let sent = self.outbox.send(&mut self.rows, now.millis(), envelope);
+        let addressed = |seq, row| addressed((self.namespace_id, &self.id), seq, row);
+        let sent = self.outbox.send(&mut self.rows, now.millis(), addressed);
         sent.unwrap_or_else(|Missing| {
             self.outbox.needs_reads = self.next_read();
             Vec::new()

@@ -19,7 +19,7 @@ pub(crate) mod rules;
 use bytes::Bytes;
 
 pub use self::cache::{FoundRows, RowQuery};
-use crate::machine::{Envelope, MessageAnswer, Observation};
+use crate::machine::{AddressedMessage, MessageAnswer, Observation};
 use crate::values::time::Timestamp;
 
 /// The number of a request at its row owner. Earlier requests have smaller ones.
@@ -64,7 +64,7 @@ pub struct Advanced<A> {
     /// For the callers, when all writes so far are durable.
     pub answers: Vec<(Ticket, A)>,
     /// To send when all writes so far are durable.
-    pub messages: Vec<Envelope>,
+    pub messages: Vec<AddressedMessage>,
     /// To count when all writes so far are durable.
     pub observations: Vec<Observation>,
     /// Rows to read. Their results go to [`RowOwner::rows_read`].

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher as _};
 
-use crate::machine::{Envelope, Message};
+use crate::machine::{AddressedMessage, Message};
 
 /// A receiver is the hash of its id, so a message that waits takes about 60 bytes. Two ids with one hash only share a line.
 #[derive(Clone, Debug, Default)]
@@ -20,9 +20,9 @@ pub(super) struct Order {
 
 impl Order {
     /// Puts a message into its line, if it needs one. Returns whether it may be sent.
-    pub(super) fn admit(&mut self, envelope: &Envelope) -> bool {
+    pub(super) fn admit(&mut self, addressed: &AddressedMessage) -> bool {
         let needs_line = matches!(
-            envelope.message,
+            addressed.message,
             Message::StartWorkflow(_)
                 | Message::SignalWorkflow(_)
                 | Message::SignalWithStartWorkflow(_)
@@ -31,11 +31,11 @@ impl Order {
             return true;
         }
         let mut hasher = DefaultHasher::new();
-        hasher.write(envelope.id.as_bytes());
+        hasher.write(addressed.id.as_bytes());
         let receiver = hasher.finish();
-        self.receivers.insert(envelope.seq, receiver);
-        self.lines.insert((receiver, envelope.seq));
-        self.first(receiver) == Some(envelope.seq)
+        self.receivers.insert(addressed.seq, receiver);
+        self.lines.insert((receiver, addressed.seq));
+        self.first(receiver) == Some(addressed.seq)
     }
 
     /// Whether a message is in a line, behind another one.

@@ -11,13 +11,13 @@ use bytes::Bytes;
 use super::cache::{Missing, Rows};
 use super::key::{Key, number_at};
 use super::order::Order;
-use crate::machine::{Envelope, MessageAnswer};
+use crate::machine::{AddressedMessage, MessageAnswer};
 
-/// No further message is sent while so many are under way, or so many bytes. After a crash, all of them may come again, and a
+/// No further message is sent while this many are under way, or this many bytes. After a crash, all of them may come again, and a
 /// workflow that has continued as new twice may only recognise its last 256.
 const UNDER_WAY_MAX: (usize, usize) = if cfg!(test) { (4, 4 << 20) } else { (64, 4 << 20) };
 const AGAIN_AFTER_MS: i64 = 1000;
-/// The pause after a pass is also so many times as long as the pass.
+/// The pause after a pass is also this many times as long as the pass.
 const PAUSE_FACTOR: i64 = 4;
 
 #[derive(Clone, Debug)]
@@ -40,7 +40,7 @@ pub(crate) struct Outbox {
     pub(crate) answers: Vec<(u64, MessageAnswer)>,
     /// The rows that the last [`Self::send`] could not read. They may be damaged, or of a newer version.
     pub(crate) unreadable: Vec<u64>,
-    /// It goes on when so many reads have ended.
+    /// It goes on when this many reads have ended.
     pub(crate) needs_reads: u64,
 }
 
@@ -130,14 +130,14 @@ impl Outbox {
         self.order.remove(seq);
     }
 
-    /// The next messages, as far as there is room. The caller sends them when all its writes are durable. `envelope` reads a
+    /// The next messages, as far as there is room. The caller sends them when all its writes are durable. `addressed` reads a
     /// row.
     pub(crate) fn send(
         &mut self,
         rows: &mut Rows,
         now: i64,
-        envelope: impl Fn(u64, Bytes) -> Option<Envelope>,
-    ) -> Result<Vec<Envelope>, Missing> {
+        addressed: impl Fn(u64, Bytes) -> Option<AddressedMessage>,
+    ) -> Result<Vec<AddressedMessage>, Missing> {
         if !self.can_send() {
             return Ok(Vec::new());
         }
@@ -146,24 +146,24 @@ impl Outbox {
         let found =
             if scans { self.next_rows(rows, room, now)? } else { self.ready_rows(rows, room)? };
         self.has_sent_ready = !scans;
-        let mut envelopes = Vec::new();
+        let mut messages = Vec::new();
         self.unreadable.clear();
         for (seq, value) in found {
             if self.under_way.contains_key(&seq) || self.order.holds_back(seq) {
                 continue;
             }
             let size = value.len();
-            let Some(envelope) = envelope(seq, value) else {
+            let Some(addressed) = addressed(seq, value) else {
                 self.unreadable.push(seq);
                 self.order.remove(seq);
                 continue;
             };
-            if !self.keeps_order || self.order.admit(&envelope) {
-                envelopes.push(envelope);
+            if !self.keeps_order || self.order.admit(&addressed) {
+                messages.push(addressed);
                 self.under_way.insert(seq, size);
             }
         }
-        Ok(envelopes)
+        Ok(messages)
     }
 
     /// The rows of messages whose turn has come. It does not wait for all of them, because they may be more than the cache holds.

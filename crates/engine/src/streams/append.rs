@@ -94,7 +94,7 @@ pub(super) fn mark_next(step: &mut Step<'_, State>, undo: &Undo) -> Reply {
 /// Records an append, unless the stream has no room for it.
 pub(super) fn record(step: &mut Step<'_, State>, appended: Appended) -> Result<(), Rejection> {
     // A full stream can be closed.
-    if !appended.messages.is_empty() {
+    if !appended.messages.is_empty() || !appended.closes {
         step.state.check_room(&appended, step.env.limits)?;
         let bytes = appended.messages.iter().map(|message| message.data.len() as u64).sum();
         step.effect(Effect::Observe(Observation::StreamAppended { bytes }));

@@ -23,7 +23,7 @@ const USE_PART: u32 = 8;
 /// Nor does a TTL cause records more often than once in this part of the stream's age. So a stream that is read for years has few.
 const AGE_PART: u32 = 64;
 
-/// A stream expires so long after a time.
+/// A stream expires this long after a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Expiry {
     pub since: Timestamp,

@@ -47,7 +47,7 @@ pub enum Input {
     Undo(Arc<Undo>),
     /// A read, which renews the TTL.
     Read,
-    /// What the server has seen of the owner, after it has seen the stream with so many changes of the owner.
+    /// What the server has seen of the owner, after it has seen the stream with this many changes of the owner.
     Owner(Owner, u64),
     OwnerGone,
     /// The server is certain that the stream had expired. It may have been used since.

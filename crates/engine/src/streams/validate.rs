@@ -61,7 +61,10 @@ pub fn check_create(request: &CreateStreamRequest, limits: &Limits) -> Result<()
 /// # Errors
 /// The request breaks a rule or a limit.
 pub fn check_append(request: &AppendStreamRequest, limits: &Limits) -> Result<(), Rejection> {
-    if request.messages.is_empty() && !request.close {
+    // A retry that has nothing to write must still replace the attempts before it.
+    let ordered = request.producer.as_ref().filter(|it| !it.attempt_order.is_empty());
+    let begins_attempt = ordered.is_some_and(|it| it.sequence == Some(0));
+    if request.messages.is_empty() && !request.close && !begins_attempt {
         return Err(Rejection::invalid("An append must have a message, or close the stream."));
     }
     if !request.messages.is_empty() {

@@ -4,7 +4,7 @@ use proto::steadfast::api::v1::StreamProducer;
 
 use crate::values::formats::streams::{Began, Dispatch, HistoryPoint, Producer};
 
-/// So many appends of an attempt may be on their way together, so that any of them arrives first.
+/// This many appends of an attempt may be on their way together, so that any of them arrives first.
 pub(super) const OPENING_APPENDS: u64 = 8;
 /// How many dispatches an attempt records.
 const DISPATCHES_MAX: usize = 64;
@@ -33,7 +33,11 @@ pub(super) enum Rerun {
 impl Work {
     /// Whether the verdict on an append depends on the owner's work.
     pub fn matters_to(producer: &StreamProducer) -> bool {
-        producer.attempt_order.is_empty() && producer.sequence.unwrap_or(0) < OPENING_APPENDS
+        if !producer.attempt_order.is_empty() {
+            // It only needs its point in the history, by which a reset undoes it.
+            return producer.sequence == Some(0);
+        }
+        producer.sequence.unwrap_or(0) < OPENING_APPENDS
     }
 
     /// The ids that a producer had in the replaced runs, if its id names the current run.
@@ -51,7 +55,9 @@ impl Work {
     }
 
     pub(super) fn began(&self, asked: &StreamProducer) -> Began {
-        let skipped = self.dispatches.len().saturating_sub(DISPATCHES_MAX);
+        // Ordered attempts say themselves which of them is the latest.
+        let kept = if asked.attempt_order.is_empty() { DISPATCHES_MAX } else { 0 };
+        let skipped = self.dispatches.len().saturating_sub(kept);
         Began {
             epoch: asked.attempt,
             dispatches: self.dispatches[skipped..].to_vec(),

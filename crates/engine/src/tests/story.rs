@@ -1,5 +1,18 @@
 //! Story files. A story is a list of blocks. A block has comments, inputs, `----`, and the expected output, up to an
 //! empty line. There is one input per line; a line that begins with a space continues the one before.
+//!
+//! Inputs are written in [words](super::words). Each folder of `testdata` has its own inputs, and each file begins in a new world.
+//!
+//! | folder | its inputs are in | example |
+//! |---|---|---|
+//! | `workflow`, `activity`, `nexus_operation` | `workflows/FOLDER/tests/script.rs` | `signal name=one` |
+//! | `jobs` | `jobs/tests/script.rs` | `add id=a attempts=3 backoff.delayMs=1s` |
+//! | `events` | `events/event_bus/tests/script.rs` | `function f debounce.period=5s`, `send f n=1` |
+//! | `streams` | `streams/tests/script.rs` | `append hello by=p epoch=1 seq=0` |
+//!
+//! To turn a bug report into a story, write its inputs into a file, and end each block with `----` and an empty line.
+//! `UPDATE=1 cargo test --workspace --lib stories` fills in what happens now. Correct that output to what the docs promise, and
+//! the story fails until the bug is fixed. A changed story needs no new build.
 
 use std::any::Any;
 use std::fmt::Write as _;

@@ -9,7 +9,7 @@ use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
 
 use super::words::Words;
 use crate::explain;
-use crate::explain::{Code, EarlierRun, Endpoint, Queue, Surroundings};
+use crate::explain::{Code, EarlierRun, Endpoint, ExplainContext, Queue};
 use crate::routing::matching::{ConnectionEnd, Departure, Presence, PresentWorker, Stats};
 use crate::values::time::Timestamp;
 
@@ -19,12 +19,14 @@ fn names(words: &mut Words, name: &str) -> Vec<String> {
 }
 
 /// `signals=a+b updates=c any-signal place=f disk-full restarted restarted-earlier cached-by=worker-1 gone endpoint=URL
-/// query-error=TEXT events-max=10 bytes-max=1000 continued=3 events-each=11`
-pub(crate) fn around(words: &mut Words, now: Timestamp) -> Surroundings {
+/// query-error=TEXT events-max=10 bytes-max=1000 continued=3 events-each=11 unread=a+b all-read`
+pub(crate) fn context(words: &mut Words, now: Timestamp) -> ExplainContext {
     let (signals, updates) = (names(words, "signals"), names(words, "updates"));
     let place = words.text("place");
     let reads_signals_late = words.flag("reads-late");
     let takes_any_signal = words.flag("any-signal");
+    let unread = names(words, "unread");
+    let unread_signals = (words.flag("all-read") || !unread.is_empty()).then_some(unread);
     let asked = words.flag("asked")
         || !signals.is_empty()
         || !updates.is_empty()
@@ -58,7 +60,7 @@ pub(crate) fn around(words: &mut Words, now: Timestamp) -> Surroundings {
             event_count,
         }
     });
-    Surroundings {
+    ExplainContext {
         now,
         history_max,
         earlier_runs: earlier_runs.collect(),
@@ -73,9 +75,10 @@ pub(crate) fn around(words: &mut Words, now: Timestamp) -> Surroundings {
             updates,
             takes_any_signal,
             reads_signals_late,
+            unread_signals,
             ..Code::default()
         }),
-        ..Surroundings::default()
+        ..ExplainContext::default()
     }
 }
 

@@ -100,6 +100,35 @@ impl Words {
             .collect()
     }
 
+    /// All remaining words as a JSON object.
+    ///
+    /// | words | JSON |
+    /// |---|---|
+    /// | `name=mail attempts=3 paused=false lifo` | `{"name": "mail", "attempts": 3, "paused": false, "lifo": true}` |
+    /// | `backoff.delayMs=2s` | `{"backoff": {"delayMs": 2000}}`: a key that ends with `Ms` has a span |
+    /// | `id=1` | `{"id": "1"}`: an id is a text |
+    /// | `ids=(a, b) jobs=(id=a lifo)` | `{"ids": ["a", "b"], "jobs": [{"id": "a", "lifo": true}]}` |
+    pub(crate) fn json(&mut self) -> serde_json::Value {
+        let element = |mut words: Self| match (words.bare.len(), words.pairs.len()) {
+            (1, 0) => words.bare.pop_front().into(),
+            _ => words.json(),
+        };
+        let mut object = serde_json::json!({});
+        let flags = self.bare.drain(..).map(|flag| (flag, Value::Text("true".to_owned())));
+        for (path, value) in flags.chain(self.pairs.drain(..)) {
+            let is_id = path.rsplit('.').next() == Some("id") || path.ends_with("Id");
+            *path.split('.').fold(&mut object, |parent, key| &mut parent[key]) = match value {
+                Value::List(list) => list.into_iter().map(element).collect(),
+                Value::Text(text) if is_id => text.into(),
+                Value::Text(text) if path.ends_with("Ms") => {
+                    (span(&text).as_millis() as u64).into()
+                }
+                Value::Text(text) => text.parse().unwrap_or_else(|_| text.into()),
+            };
+        }
+        object
+    }
+
     /// Fails if any word is left.
     pub(crate) fn end(self) -> Result<(), String> {
         match (self.bare.front(), self.pairs.first()) {
@@ -124,6 +153,21 @@ pub(crate) fn span(text: &str) -> Duration {
         unit => panic!("{unit} is no unit of time"),
     };
     Duration::from_millis((number * unit * 1000.0).round() as u64)
+}
+
+/// `0s`, `500ms`, `1m30s`. What is less than a millisecond is left out.
+pub(crate) fn show_span(span: Duration) -> String {
+    let mut left = span.as_millis();
+    let mut text = String::new();
+    for (unit, millis) in
+        [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)]
+    {
+        if left >= millis {
+            text += &format!("{}{unit}", left / millis);
+            left %= millis;
+        }
+    }
+    if text.is_empty() { "0s".to_owned() } else { text }
 }
 
 struct Parser {

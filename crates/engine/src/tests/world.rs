@@ -257,6 +257,10 @@ impl<S: Tested> World<S> {
         load(Arc::clone(state.id()), state.run_id(), snapshot, records).expect("the journal folds")
     }
 
+    pub(crate) fn limits(&mut self) -> &mut Limits {
+        &mut self.test_env.limits
+    }
+
     pub(crate) fn journal(&self) -> &[Bytes] {
         &self.journal
     }

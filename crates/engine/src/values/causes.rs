@@ -9,7 +9,7 @@ use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_f
 use prost::{DecodeError, Name};
 use proto::LEADING_TO_CAUSES as TYPES;
 use proto::temporal::api::failure::v1::Failure;
-use sdks::failure::CAUSES_OMITTED as OMITTED;
+use sdk_failures::failure::CAUSES_OMITTED as OMITTED;
 
 /// How many causes a failure keeps. Readers accept about a hundred nested messages, and up to ten others are around a
 /// failure in an answer or in a record.

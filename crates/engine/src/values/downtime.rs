@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::values::time::Timestamp;
 
-/// A call waits so long for a shard without an owner. After a longer downtime, the calls of workers have failed, and their
+/// A call waits this long for a shard without an owner. After a longer downtime, the calls of workers have failed, and their
 /// clients retry every few seconds. So they get as much time for their reports.
 const REPORT_TIME: Duration = Duration::from_secs(10);
 /// How long the calls that have waited need to reach the new owner.

@@ -2,22 +2,24 @@
 //!
 //! - [`time`], [`ids`], [`rejection`], [`limits`], [`spelling`], [`json_tree`]: plain values.
 //! - [`retry`], [`cron`]: when something happens again. [`steady_time`]: keeps time steady when the wall clock is set.
+//! - [`recurring`]: when recurring work of any kind needs attention.
 //! - `formats`: what is stored and sent, generated from schemas.
 //! - [`causes`]: limits chains of causes in all messages from outside.
 //! - `earlier_starts`: recognises starts that are repeated after the id was used again.
 //! - [`downtime`]: timeouts of attempts whose worker could not report.
 
 pub mod causes;
-pub mod cron;
 pub mod downtime;
 pub(crate) mod earlier_starts;
 pub(crate) mod formats;
 pub mod ids;
 pub mod json_tree;
 pub mod limits;
+pub mod recurring;
 pub mod rejection;
 pub mod retry;
 pub mod spelling;
 pub mod steady_time;
 pub mod time;
-pub(crate) mod zone;
+
+pub use due_times::{cron, zone};

@@ -83,7 +83,7 @@ impl SteadyTime {
     /// Continues a stored time after a restart. Only the wall clock can say how long the server was down, and it may have
     /// been set during that time.
     pub fn resume(&mut self, wall: Timestamp) {
-        // The server may have used its time for so long after it was stored.
+        // The server may have used its time for this long after it was stored.
         let used = match wall.since(self.wall()) {
             Duration::ZERO => Self::STORED_EVERY,
             passed => passed.min(Self::STORED_EVERY),
@@ -391,7 +391,7 @@ mod tests {
     #[test]
     fn a_leap_ahead_is_doubted_for_an_hour() {
         let mut clocks = Clocks::new();
-        assert!(!clocks.is_certain(NOON), "the first look at a clock");
+        assert!(!clocks.is_certain(NOON), "the first reading of a clock");
         clocks.pass(2 * HOUR);
         assert!(clocks.is_certain(NOON), "time that passed is no leap");
         clocks.wall = clocks.wall.after(DAY);

@@ -2,7 +2,7 @@
 
 use proto::steadfast::api::v1::{
     ClusterProblem, DescribeClusterRequest, DescribeStorageRequest, ListProblemsRequest, Problem,
-    WorkKind,
+    RecurringKind, WorkKind,
 };
 use runbooks::Runbook;
 
@@ -17,7 +17,7 @@ use crate::target::Target;
 pub(super) const TOOL: Tool = Tool {
     name: "needs_attention",
     title: "What needs attention",
-    description: "What is stuck or fails now among workflows, jobs and functions, the worst first and grouped by cause, with the \
+    description: "What is stuck or fails now among workflows, jobs, functions and schedules, the worst first and grouped by cause, with the \
                   runbooks' remedies. Begin here. Then pass a problem's `example` to why.",
     effect: Effect::Reads,
     parameters: &[NAMESPACE, CURSOR],
@@ -84,12 +84,19 @@ fn row(problem: &Problem) -> Json {
 
 fn example(problem: &Problem) -> Option<Target> {
     let workflow = problem.example.clone().unwrap_or_default();
+    let key = problem.recurring.clone().unwrap_or_default();
+    let kind = match key.kind() {
+        RecurringKind::Unspecified | RecurringKind::Schedule => WorkKind::Schedule,
+        RecurringKind::CronWorkflow => WorkKind::Workflow,
+        RecurringKind::JobScheduler => WorkKind::JobScheduler,
+        RecurringKind::CronFunction => WorkKind::Function,
+    };
     let candidates = [
+        Target { queue: key.job_queue, ..Target::new(kind, &key.id) },
         Target { queue: problem.job_queue.clone(), ..Target::new(WorkKind::Job, &problem.job_id) },
         Target::new(WorkKind::JobQueue, &problem.job_queue),
         Target::new(WorkKind::FunctionRun, &problem.function_run_id),
         Target::new(WorkKind::Function, &problem.function_id),
-        Target::new(WorkKind::Schedule, &problem.schedule_id),
         Target {
             run_id: workflow.run_id,
             ..Target::new(WorkKind::Workflow, &workflow.workflow_id)

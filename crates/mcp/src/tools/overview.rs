@@ -1,5 +1,6 @@
 //! `overview`: who calls, which namespaces there are, and what one of them has.
 
+use client::jobs::all_queues;
 use proto::steadfast::api::v1::{
     DescribeServerRequest, ListFunctionsRequest, ListProblemsRequest, ListTaskQueuesRequest,
 };
@@ -69,7 +70,7 @@ async fn work(call: &Call) -> Answer {
     let found = call.ask(ListProblemsRequest { namespace, accept_old: false }).await?;
     let request = ListTaskQueuesRequest { namespace: call.namespace(), ..Default::default() };
     let task_queues = call.ask(request).await?.task_queues;
-    let job_queues = search::job_queues(call).await?;
+    let job_queues = all_queues(call).await?;
     let request = ListFunctionsRequest { namespace: call.namespace(), includes_counts: true };
     let functions = call.ask(request).await?.functions;
     Ok(object! {

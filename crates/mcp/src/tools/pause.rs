@@ -1,5 +1,6 @@
 //! `set_paused`: pauses or resumes a workflow, an activity, a schedule, a job queue or a function.
 
+use client::parts::request_id;
 use proto::steadfast::api::v1::{PauseFunctionRequest, ResumeFunctionRequest, WorkKind};
 use proto::steadfast::jobs::v1::Nothing;
 use proto::steadfast::jobs::v1::operation::Kind as Operation;
@@ -11,7 +12,7 @@ use proto::temporal::api::workflowservice::v1::{
 
 use super::{ACTIVITY_ID, Effect, ID, NAMESPACE, REASON, RUN_ID, Tool, kind, search};
 use crate::arguments::{Parameter, Type};
-use crate::call::{Answer, Call, request_id};
+use crate::call::{Answer, Call};
 use crate::error::Error;
 use crate::json::object;
 use crate::target::Target;
@@ -44,7 +45,7 @@ async fn set_paused(call: &Call) -> Answer {
         (WorkKind::JobQueue, _) => {
             search::job_queue(call, &target.id).await?;
             let operation = if pauses { Operation::Pause } else { Operation::Resume };
-            call.change_jobs(&target.id, operation(Nothing {})).await?;
+            call.job_queue(&target.id).change(operation(Nothing {})).await?;
         }
         (WorkKind::Function, true) => {
             call.ask(PauseFunctionRequest { namespace, function_id, reason: call.reason() })

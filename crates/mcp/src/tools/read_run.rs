@@ -5,8 +5,7 @@ use proto::steadfast::api::v1::{
     DescribeEventRequest, DescribeFunctionRunRequest, FunctionRun, ListActivityAttemptsRequest,
     ListFunctionsRequest, ListTaskQueuesRequest, WorkKind,
 };
-use proto::steadfast::jobs::v1::operation::Kind as Operation;
-use proto::steadfast::jobs::v1::{Get, Job, ListErrors, ListLogs};
+use proto::steadfast::jobs::v1::{Job, ListErrors, ListLogs};
 use proto::temporal::api::workflowservice::v1::{
     DescribeActivityExecutionRequest, DescribeScheduleRequest,
 };
@@ -16,7 +15,7 @@ use super::{
     kind, search, workflow,
 };
 use crate::arguments::{Parameter, Type};
-use crate::call::{Answer, Call, read_jobs};
+use crate::call::{Answer, Call};
 use crate::error::Error;
 use crate::json::{Json, data, name, object};
 use crate::message::shown;
@@ -138,7 +137,7 @@ async fn summary(call: &Call, target: &Target) -> Answer {
         }
         WorkKind::JobQueue => {
             let queue = search::job_queue(call, &id).await?;
-            let errors = read_jobs!(call, &id, Operation::Errors(ListErrors::default()) => Errors);
+            let errors = call.job_queue(&id).errors(ListErrors::default()).await?;
             shown(&queue).and(object! { "errors": shown(&errors) })
         }
         WorkKind::Function => {
@@ -193,8 +192,7 @@ async fn attempts(call: &Call, target: &Target) -> Answer {
 }
 
 pub(super) async fn job(call: &Call, target: &Target, is_brief: bool) -> Result<Job, Error> {
-    let get = Operation::Get(Get { ids: vec![target.id.clone()], is_brief });
-    read_jobs!(call, &target.queue, get => Jobs).jobs.pop().ok_or_else(|| {
+    call.job_queue(&target.queue).job(&target.id, is_brief).await?.ok_or_else(|| {
         let (queue, id) = (name(&target.queue), name(&target.id));
         Error::said(["The queue ".into(), queue, " has no job ".into(), id, ".".into()])
     })
@@ -208,8 +206,9 @@ async fn logs(call: &Call, target: &Target) -> Answer {
         let skip: u64 = String::from_utf8_lossy(&token).parse().unwrap_or(0);
         let (reverse, limit) =
             (call.arguments.flag("newest_first"), pager.page_size().unsigned_abs());
-        let list = Operation::Logs(ListLogs { id: target.id.clone(), reverse, skip, limit });
-        let page = read_jobs!(call, &target.queue, list => Logs);
+        let id = target.id.clone();
+        let list = ListLogs { id, reverse, skip, limit, from: None };
+        let page = call.job_queue(&target.queue).logs(list).await?;
         let end = skip.saturating_add(page.lines.len() as u64);
         count = page.count;
         let next = if end > skip && end < count { end.to_string() } else { String::new() };

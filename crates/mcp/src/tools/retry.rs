@@ -1,6 +1,7 @@
 //! `retry`: retries an activity or a job, resets a workflow, or runs a function again.
 
 use bytes::Bytes;
+use client::parts::request_id;
 use prost::Message as _;
 use proto::steadfast::api::v1::{RerunFunctionRequest, WorkKind};
 use proto::steadfast::jobs::v1::operation::Kind as Operation;
@@ -15,7 +16,7 @@ use super::{
     ACTIVITY_ID, Effect, ID, NAMESPACE, QUEUE, REASON, RUN_ID, Tool, kind, read_run, workflow,
 };
 use crate::arguments::{Parameter, Type};
-use crate::call::{Answer, Call, request_id};
+use crate::call::{Answer, Call};
 use crate::error::Error;
 use crate::json::object;
 use crate::target::Target;
@@ -91,7 +92,7 @@ async fn job(call: &Call, target: Target) -> Answer {
         JobState::Delayed => Operation::Promote(JobId { id }),
         _ => Operation::Retry(Retry { id, ..Retry::default() }),
     };
-    call.change_jobs(&target.queue, operation).await?;
+    call.job_queue(&target.queue).change(operation).await?;
     Ok(target.json().and(object! { "done": "The job waits for a worker now." }))
 }
 

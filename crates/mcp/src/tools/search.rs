@@ -1,5 +1,6 @@
 //! `search`: any id by a part of it, and the lists of all kinds with their filters.
 
+use client::jobs::all_queues;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use prost::Message as _;
@@ -7,15 +8,14 @@ use proto::steadfast::api::v1::{
     FindWorkRequest, Function, FunctionRunStatus, ListEventsRequest, ListFunctionRunsRequest,
     ListFunctionsRequest, ListTaskQueuesRequest, TaskQueue, WorkFilter, WorkKind,
 };
-use proto::steadfast::jobs::v1::operation::Kind as Operation;
-use proto::steadfast::jobs::v1::{Job, JobState, ListPage, Nothing, Queue, Search};
+use proto::steadfast::jobs::v1::{Job, JobState, Queue, Search};
 use proto::temporal::api::workflowservice::v1::{
     ListActivityExecutionsRequest, ListSchedulesRequest, ListWorkflowExecutionsRequest,
 };
 
 use super::{CURSOR, Effect, LIMIT, NAMESPACE, Tool};
 use crate::arguments::{Parameter, Type};
-use crate::call::{Answer, Call, read_jobs};
+use crate::call::{Answer, Call};
 use crate::error::Error;
 use crate::json::{Json, data, millis, name, object, word};
 use crate::message::shown;
@@ -118,7 +118,7 @@ async fn search(call: &Call) -> Answer {
         WorkKind::Activity => activities(call, pager).await,
         WorkKind::Schedule => schedules(call, pager).await,
         WorkKind::JobQueue => {
-            Ok(pager.all(FOUND, job_queues(call).await?.iter().map(job_queue_row)))
+            Ok(pager.all(FOUND, all_queues(call).await?.iter().map(job_queue_row)))
         }
         WorkKind::Function => {
             let request =
@@ -151,7 +151,7 @@ async fn by_id(call: &Call, kind: WorkKind, mut pager: Pager) -> Answer {
 
 fn time(call: &Call, key: &str) -> Result<Option<Timestamp>, Error> {
     let given = Some(call.arguments.get(key)).filter(|text| !text.is_empty());
-    let time = given.map(|text| prose::typed::moment(text, Timestamp::now(), &TimeZone::UTC));
+    let time = given.map(|text| text::typed::moment(text, Timestamp::now(), &TimeZone::UTC));
     time.transpose().map_err(|mistake| {
         Error::said([Json::Own(format!("`{key}` is no time: ")), data(mistake.to_string())])
     })
@@ -295,7 +295,7 @@ fn job_search(call: &Call) -> Result<Search, Error> {
 async fn jobs(call: &Call, mut pager: Pager) -> Answer {
     let search = job_search(call)?;
     let queues = match call.arguments.get("queue") {
-        "" => job_queues(call).await?,
+        "" => all_queues(call).await?,
         queue => vec![job_queue(call, queue).await?],
     };
     while let Some(token) = pager.wants() {
@@ -308,7 +308,7 @@ async fn jobs(call: &Call, mut pager: Pager) -> Answer {
         };
         let cursor = (queue == begin && !cursor.is_empty()).then(|| cursor.to_owned());
         let search = Search { cursor, limit: pager.page_size().unsigned_abs(), ..search.clone() };
-        let page = read_jobs!(call, queue, Operation::Search(search) => Jobs);
+        let page = call.job_queue(queue).search(search).await?;
         let next = page.cursor.map(|cursor| format!("{queue}\n{cursor}"));
         let next = next.or_else(|| Some(format!("{}\n", rest.next()?))).unwrap_or_default();
         pager.add(page.jobs.into_iter().map(|job| job_row(queue, job)), next);
@@ -394,23 +394,9 @@ async fn events(call: &Call, mut pager: Pager) -> Answer {
     Ok(pager.finish(FOUND))
 }
 
-/// By name.
-pub(super) async fn job_queues(call: &Call) -> Result<Vec<Queue>, Error> {
-    let (mut queues, mut cursor) = (Vec::new(), None);
-    loop {
-        let page = read_jobs!(call, "", Operation::Queues(ListPage { cursor }) => Queues);
-        queues.extend(page.queues);
-        cursor = page.cursor;
-        if cursor.is_none() {
-            queues.sort_by(|one, other| one.name.cmp(&other.name));
-            return Ok(queues);
-        }
-    }
-}
-
 /// The server takes a queue that does not exist for an empty one. A mistyped name must not look like "nothing matches".
 pub(super) async fn job_queue(call: &Call, queue: &str) -> Result<Queue, Error> {
-    let found = read_jobs!(call, queue, Operation::Describe(Nothing {}) => Queue);
+    let found = call.job_queue(queue).describe().await?;
     let hint = ". search with the kind job_queue lists all.".into();
     match found.exists {
         true => Ok(Queue { name: queue.to_owned(), ..found }),

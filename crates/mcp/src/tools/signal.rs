@@ -1,12 +1,13 @@
 //! `signal`: for a workflow, or for the run of a function that waits for it.
 
+use client::parts::request_id;
 use proto::steadfast::api::v1::{SignalFunctionRunRequest, WorkKind};
 use proto::temporal::api::workflowservice::v1::SignalWorkflowExecutionRequest;
 
 use super::start::payloads;
 use super::{Effect, INPUT, INPUTS, NAMESPACE, Tool};
 use crate::arguments::{Parameter, Type};
-use crate::call::{Answer, Call, request_id};
+use crate::call::{Answer, Call};
 use crate::error::Error;
 use crate::json::object;
 use crate::target::{Target, kind_of};

@@ -1,9 +1,10 @@
 //! `start`: starts a workflow, adds a job, or sends an event.
 
 use bytes::Bytes;
+use client::parts::request_id;
 use proto::steadfast::api::v1::{SendEventsRequest, WorkKind};
 use proto::steadfast::jobs::v1::operation::Kind as Operation;
-use proto::steadfast::jobs::v1::{self as jobs, Get, NewJob, outcome};
+use proto::steadfast::jobs::v1::{self as jobs, NewJob, outcome};
 use proto::temporal::api::common::v1::{Payload, Payloads, WorkflowType};
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
@@ -12,7 +13,7 @@ use serde_json::value::RawValue;
 
 use super::{Effect, INPUT, INPUTS, NAMESPACE, Tool};
 use crate::arguments::{Parameter, Type};
-use crate::call::{Answer, Call, read_jobs, request_id};
+use crate::call::{Answer, Call};
 use crate::error::Error;
 use crate::json::object;
 use crate::target::{Target, kind_of};
@@ -104,15 +105,15 @@ async fn job(call: &Call) -> Answer {
     let (queue, id) = (call.text("queue"), call.arguments.has("id").then(|| call.text("id")));
     // The outcome is the same whether a job has the id or not.
     let mut done = "Added the job.";
-    if let Some(id) = id.clone() {
-        let get = Operation::Get(Get { ids: vec![id], is_brief: true });
-        if !read_jobs!(call, &queue, get => Jobs).jobs.is_empty() {
-            done = "The queue has a job with this id already, so nothing was added.";
-        }
+    if let Some(id) = &id
+        && call.job_queue(&queue).job(id, true).await?.is_some()
+    {
+        done = "The queue has a job with this id already, so nothing was added.";
     }
     let data = Some(jobs::Json { text: input_or_empty(call) });
     let job = NewJob { name: call.text("name"), data, id, ..NewJob::default() };
-    let outcome::Kind::Added(added) = call.change_jobs(&queue, Operation::Add(job)).await? else {
+    let outcome::Kind::Added(added) = call.job_queue(&queue).change(Operation::Add(job)).await?
+    else {
         return Err(Error::own("The server has not said which id the job has."));
     };
     Ok(Target { queue, ..Target::new(WorkKind::Job, &added.id) }

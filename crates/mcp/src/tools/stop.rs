@@ -1,5 +1,6 @@
 //! `stop`: cancels, terminates or removes one run or job.
 
+use client::parts::request_id;
 use proto::steadfast::api::v1::{CancelFunctionRunRequest, WorkKind};
 use proto::steadfast::jobs::v1::Remove;
 use proto::steadfast::jobs::v1::operation::Kind as Operation;
@@ -10,7 +11,7 @@ use proto::temporal::api::workflowservice::v1::{
 
 use super::{Effect, ID, NAMESPACE, QUEUE, REASON, RUN_ID, Tool, kind, read_run};
 use crate::arguments::{Parameter, Type};
-use crate::call::{Answer, Call, request_id};
+use crate::call::{Answer, Call};
 use crate::error::Error;
 use crate::json::object;
 use crate::target::Target;
@@ -50,7 +51,7 @@ async fn stop(call: &Call) -> Answer {
             // The removal of a job that does not exist is not refused.
             read_run::job(call, &target, true).await?;
             let remove = Remove { id: target.id.clone(), ..Remove::default() };
-            call.change_jobs(&target.queue, Operation::Remove(remove)).await?;
+            call.job_queue(&target.queue).change(Operation::Remove(remove)).await?;
             "Removed the job."
         }
         (WorkKind::Job, _) => {

@@ -2,7 +2,8 @@
 
 use proto::steadfast::api::v1::span::Value;
 use proto::steadfast::api::v1::{
-    Action, ActionKind, ExplainExecutionRequest, Explanation, NextStep, Text, WorkKind,
+    Action, ActionKind, ExplainExecutionRequest, Explanation, NextStep, RecurringKey,
+    RecurringKind, Text, WorkKind,
 };
 use runbooks::Runbook;
 
@@ -12,8 +13,16 @@ use crate::error::Error;
 use crate::json::{Json, data, escaped, name, object, word};
 use crate::target::Target;
 
-const KINDS: &[&str] =
-    &["workflow", "activity", "schedule", "job", "job_queue", "function", "function_run"];
+const KINDS: &[&str] = &[
+    "workflow",
+    "activity",
+    "schedule",
+    "job",
+    "job_queue",
+    "job_scheduler",
+    "function",
+    "function_run",
+];
 
 pub(super) const TOOL: Tool = Tool {
     name: "why",
@@ -66,6 +75,10 @@ async fn explain(call: &Call, target: &Target) -> Result<Explanation, Error> {
         job_id: id(WorkKind::Job),
         function_run_id: id(WorkKind::FunctionRun),
         function_id: id(WorkKind::Function),
+        recurring: (target.kind == WorkKind::JobScheduler).then(|| RecurringKey {
+            job_queue: target.queue.clone(),
+            ..RecurringKey::new(RecurringKind::JobScheduler, &target.id)
+        }),
     };
     Ok(call.ask(request).await?.explanation.unwrap_or_default())
 }

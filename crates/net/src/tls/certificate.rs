@@ -6,11 +6,11 @@
 
 use std::net::IpAddr;
 
-use base::names::is_invisible;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
 use jiff::{SignedDuration, Timestamp};
 use rustls::pki_types::{CertificateDer, ServerName};
+use text::invisible::is_invisible;
 use webpki::EndEntityCert;
 use x509_cert::der::oid::AssociatedOid as _;
 use x509_cert::der::oid::db::rfc4519::COMMON_NAME;
@@ -34,14 +34,14 @@ const SUBJECT: usize = 4;
 
 /// The certificate of a client, which TLS has verified, and the CAs that may have vouched for it. TLS does not say which
 /// ones it has used. A CA too many only makes the server stricter.
-pub(crate) struct Chain<'a> {
+pub struct Chain<'a> {
     client: &'a CertificateDer<'a>,
     authorities: Vec<&'a CertificateDer<'a>>,
 }
 
 impl<'a> Chain<'a> {
     /// `shown` is what the client has sent. `None` if that is nothing.
-    pub(crate) fn new(
+    pub fn new(
         shown: &'a [CertificateDer<'a>],
         client_cas: &'a [CertificateDer<'a>],
     ) -> Option<Self> {
@@ -53,7 +53,7 @@ impl<'a> Chain<'a> {
 
     /// The name of the client: the first URI among the alternative names, else the first DNS name, else the common name.
     /// `None` if that one is not valid or not fit for a log: a later one could name somebody else.
-    pub(crate) fn client_name(&self) -> Option<&'a str> {
+    pub fn client_name(&self) -> Option<&'a str> {
         let names = extension(self.client, SubjectAltName::OID.as_bytes()).unwrap_or_default();
         if !is_whole(names) {
             return None;
@@ -80,7 +80,7 @@ impl<'a> Chain<'a> {
 
     /// When the first of the certificates expires. Some clients also send CAs that had expired before the handshake
     /// `began`. TLS has not used those.
-    pub(crate) fn end(&self, began: Timestamp) -> Option<Timestamp> {
+    pub fn end(&self, began: Timestamp) -> Option<Timestamp> {
         let end = |certificate: &CertificateDer<'_>| Validity::of(certificate).map(|it| it.until);
         let ends = self.authorities.iter().filter_map(|it| end(it));
         ends.filter(|end| end.as_second() >= began.as_second()).chain(end(self.client)).min()

@@ -6,7 +6,7 @@ use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
-use trust::{Authorities, Purpose};
+use tls_trust::{Authorities, Purpose};
 
 /// `webpki` tries up to 200,000 paths through them before it checks a signature, so a stranger could use seconds of CPU in one
 /// handshake. Five intermediates form a few hundred paths at most.

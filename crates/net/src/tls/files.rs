@@ -11,7 +11,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{RootCertStore, ServerConfig};
-use trust::Authorities;
+use tls_trust::Authorities;
 
 use super::certificate::Validity;
 use super::clients::ClientVerifier;
@@ -119,7 +119,7 @@ impl Loaded {
 }
 
 /// Among the certificates that have not expired before `now`.
-pub(crate) fn first_to_end(all: &[CertificateDer<'_>], now: Timestamp) -> Option<Validity> {
+pub fn first_to_end(all: &[CertificateDer<'_>], now: Timestamp) -> Option<Validity> {
     let all = all.iter().filter_map(|certificate| Validity::of(certificate));
     all.filter(|it| it.until >= now).min_by_key(|it| it.until)
 }

@@ -23,14 +23,14 @@ use rustls::pki_types::CertificateDer;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-pub(crate) use self::certificate::Chain;
+pub use self::certificate::Chain;
 pub use self::certificate::Validity;
-pub(crate) use self::files::first_to_end;
+pub use self::files::first_to_end;
 use self::files::{Files, Loaded};
 pub use self::files::{TlsError, TlsOptions, TlsPort};
 
 /// How often the server reads the files. It compares their contents, which works on each file system and through each link.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// New contents must stay the same for this long. Half a chain looks like a whole one.
 const SETTLE: Duration = Duration::from_millis(200);
 /// At the start, a certificate may begin this much later: it may be new, from a CA whose clock is ahead.
@@ -133,7 +133,7 @@ impl Tls {
             {
                 self.current.store(Arc::new((files.clone(), loaded)));
             }
-            let is_asked = timeout(LOOK_EVERY, self.reload.notified()).await.is_ok();
+            let is_asked = timeout(CHECK_EVERY, self.reload.notified()).await.is_ok();
             let error = self.renew(is_asked).await.err();
             if let Some(error) = &error
                 && (is_asked || last_error.as_ref() != Some(error))
@@ -144,7 +144,7 @@ impl Tls {
         }
     }
 
-    /// Takes the files if they have changed, or if `always`. Files that cannot be used are tried again at each look,
+    /// Takes the files if they have changed, or if `always`. Files that cannot be used are tried again at each check,
     /// because a certificate may become valid.
     async fn renew(self: &Arc<Self>, always: bool) -> Result<(), TlsError> {
         let Some(files) = self.read().await? else { return Ok(()) };

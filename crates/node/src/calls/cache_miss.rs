@@ -19,7 +19,7 @@ use crate::shard::{CallError, When};
 /// A worker asks for the history within this time after it has got the task.
 const ASKS_WITHIN: Duration = Duration::from_secs(3);
 /// A worker that has the run in its cache ends nearly every task within this time.
-const PATIENCE: Duration = Duration::from_secs(1);
+const WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl Node {
     /// Whether a task on a run's sticky queue seems to wait for the history that a worker asks for now, and a lean history would
@@ -34,18 +34,18 @@ impl Node {
         bytes_min: i64,
     ) -> Result<bool, CallError> {
         let (shards, now, run) = (&self.shards, self.clock.now(), Some(run_id));
-        let look = move |state: &State| -> Option<Option<EventId>> {
+        let read = move |state: &State| -> Option<Option<EventId>> {
             state.core.sticky.as_ref()?;
             let started = state.core.workflow_task.as_ref().and_then(|task| task.started.as_ref());
             let new = started.filter(|started| now.since(started.time) < ASKS_WITHIN);
             (state.core.history_size - state.lean_size() > bytes_min)
                 .then_some(new.map(|started| started.event_id))
         };
-        let seen = shards.read_within(namespace, workflow_id, run, Duration::ZERO, look).await?;
+        let seen = shards.read_within(namespace, workflow_id, run, Duration::ZERO, read).await?;
         match seen.flatten() {
             None => Ok(false),
             Some(Some(started)) => {
-                let (when, until) = (When::EventsAfter(started), Instant::now() + PATIENCE);
+                let (when, until) = (When::EventsAfter(started), Instant::now() + WAIT_MAX);
                 let ended = shards.read_when(namespace, workflow_id, run, when, until, |_| ());
                 Ok(ended.await?.is_none())
             }
@@ -58,7 +58,7 @@ impl Node {
         let is_of_run = |query: &Query| query.is_sticky && query.key.run_id == run_id;
         let mut queries = self.queries.find(is_of_run);
         if !queries.is_empty() {
-            sleep(PATIENCE).await;
+            sleep(WAIT_MAX).await;
         }
         queries.retain(|query| query.is_awaited());
         queries.iter().for_each(|query| query.abandon());

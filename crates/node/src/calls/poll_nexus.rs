@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::error::CallError;
 use bytes::Bytes;
 use engine::Namespace;
 use engine::execution::token::NexusTaskToken;
 use prost::Message as _;
 use proto::temporal::api::workflowservice::v1::PollNexusTaskQueueResponse;
+use rpc::error::CallError;
 use tokio::time::Instant;
 
 use super::dispatch;

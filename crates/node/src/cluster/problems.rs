@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use engine::values::time::Timestamp;
-use prose::duration::rounded;
 use proto::steadfast::api::v1::{
     ClusterEventKind, ClusterNode, ClusterProblem, DescribeClusterResponse, Replication, Standby,
 };
+use text::duration::rounded;
 
 use super::problem::{LAG_MAX, critical, problem};
 use super::sites;

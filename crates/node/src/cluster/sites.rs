@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use base::clock::wall_time;
+use clock::wall_time;
 use engine::values::time::{Timestamp, duration, wire};
-use prose::duration::rounded;
 use proto::steadfast::api::v1::{ClusterProblem, OtherSite, Sites};
 use store::site::{Database, Report};
+use text::duration::rounded;
 
 use super::problem::{LAG_MAX, critical, problem};
 use crate::Node;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::clock::wall_time;
+use clock::wall_time;
 use engine::values::time::{Timestamp, wire};
 use proto::steadfast::api::v1::{
     ClusterNode, ClusterProblem, DescribeClusterResponse, Replication, Standby,
@@ -16,7 +16,7 @@ use crate::shard::SHARD_COUNT;
 use peers::{Contact, Link};
 
 /// Those who ask about the cluster need an answer most when the database gives none.
-const DATABASE_PATIENCE: Duration = Duration::from_secs(2);
+const DATABASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Node {
     /// The nodes and their shards, without asking anybody.
@@ -95,7 +95,7 @@ impl Node {
     ///
     /// # Errors
     /// As [`in_time`].
-    pub async fn replication(&self) -> Result<Option<Replication>, String> {
+    pub async fn replication(&self) -> Result<Option<Replication>, InTimeError> {
         let standby = |standby: store::Standby| Standby {
             lag: (!standby.state.is_empty()).then(|| wire(standby.lag)),
             lag_bytes: i64::try_from(standby.lag_bytes).unwrap_or(i64::MAX),
@@ -111,11 +111,19 @@ impl Node {
     }
 }
 
+/// Why [`in_time`] has no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum InTimeError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("the store does not answer")]
+    TimedOut,
+}
+
 /// # Errors
-/// In words, if the store fails or is late.
-pub async fn in_time<T>(read: impl Future<Output = Result<T, StoreError>>) -> Result<T, String> {
-    match timeout(DATABASE_PATIENCE, read).await {
-        Ok(read) => read.map_err(|error| error.to_string()),
-        Err(_) => Err("the store does not answer".to_owned()),
-    }
+/// The store fails or is late.
+pub async fn in_time<T>(
+    read: impl Future<Output = Result<T, StoreError>>,
+) -> Result<T, InTimeError> {
+    Ok(timeout(DATABASE_TIMEOUT, read).await.map_err(|_| InTimeError::TimedOut)??)
 }

@@ -5,12 +5,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base::error::CallError;
-use engine::routing::deployment::{self, Deployment, Routing, Surroundings, TaskQueue, Version};
+use engine::routing::deployment::{
+    self, Deployment, DeploymentContext, Routing, TaskQueue, Version,
+};
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
 use prost::Message as _;
 use proto::temporal::api::enums::v1::TaskQueueType;
+use rpc::error::CallError;
 use store::StoreError;
 use tokio::sync::Notify;
 use uuid::Uuid;
@@ -75,7 +77,7 @@ impl Deployments {
         if known.is_some_and(|known| known.is_registered(&version.build_id, &queue)) {
             return Ok(());
         }
-        let change = |deployment: &mut Deployment, around: Surroundings<'_>| {
+        let change = |deployment: &mut Deployment, around: DeploymentContext<'_>| {
             deployment.register(&version.build_id, queue.clone(), around)
         };
         self.change(matching, namespace, &version.deployment_name, true, now, change).await
@@ -89,7 +91,7 @@ impl Deployments {
         name: &str,
         create: bool,
         now: Timestamp,
-        change: impl Fn(&mut Deployment, Surroundings<'_>) -> Result<T, Rejection>,
+        change: impl Fn(&mut Deployment, DeploymentContext<'_>) -> Result<T, Rejection>,
     ) -> Result<T, CallError> {
         let queues = || {
             let deployment = self.get(namespace, name);
@@ -119,7 +121,7 @@ impl Deployments {
                 None => return Err(deployment::not_found(name).into()),
             };
             let routing = self.routes.of(namespace);
-            let around = Surroundings {
+            let around = DeploymentContext {
                 now,
                 has_pollers: &has_pollers,
                 has_work: &has_work,

@@ -4,18 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use base::error::WireError;
 use base::hash::{HashMap, HashSet};
 use engine::execution::Kind;
-use engine::explain::AwaitedJob;
 use engine::explain::problem::LostAttempts;
 use engine::values::time::Timestamp;
 use prost::Message;
-use proto::task_queue_of;
 use store::ExecutionKey;
 use uuid::Uuid;
 
-use super::diagnostician::Diagnostician;
 use crate::matching::{Matching, Part, QueueKind, Survey};
 use crate::shard::RunningAttempts;
 use peers;
@@ -26,7 +22,7 @@ use peers::{PeerRequest, id_of};
 pub const LISTED_MAX: usize = 4000;
 /// The most ids in a share. A workflow can wait in many task queues.
 const IDS_MAX: usize = 100_000;
-/// A peer gets so many bytes of lost attempts, which are about 50,000 workflows.
+/// A peer gets this many bytes of lost attempts, which are about 50,000 workflows.
 const LOST_BYTES_MAX: usize = 4 << 20;
 
 #[derive(Clone, PartialEq, Message)]
@@ -127,7 +123,7 @@ struct LostWorkflow {
 }
 
 /// The workflows with an activity whose worker is gone, or whose job is stuck, by the activity's task queue.
-pub(crate) type Lost = BTreeMap<Arc<str>, LostAttempts>;
+pub type Lost = BTreeMap<Arc<str>, LostAttempts>;
 
 /// Those of this node's shards.
 pub(crate) async fn lost(attempts: &RunningAttempts, survey: &Survey, namespace: Uuid) -> Lost {
@@ -148,12 +144,12 @@ pub(crate) async fn lost(attempts: &RunningAttempts, survey: &Survey, namespace:
     for (key, attempts) in running {
         for attempt in attempts {
             let queue = || Arc::clone(&attempt.task_queue);
-            let around =
+            let context =
                 by_worker.entry((queue(), Arc::clone(&attempt.worker))).or_insert_with(|| {
                     let pollers = by_queue.entry(queue()).or_insert_with_key(pollers).as_ref()?;
-                    Some(attempt.surroundings(pollers, &server))
+                    Some(attempt.context(pollers, &server))
                 });
-            if let Some(since) = around.as_ref().and_then(|around| attempt.lost_since(around)) {
+            if let Some(since) = context.as_ref().and_then(|context| attempt.lost_since(context)) {
                 let of_queue = lost.entry(queue()).or_default();
                 of_queue.workflows.insert(key.run_id, (since, Arc::clone(&key.id)));
                 of_queue.workers.insert(attempt.worker);
@@ -161,40 +157,6 @@ pub(crate) async fn lost(attempts: &RunningAttempts, survey: &Survey, namespace:
         }
     }
     lost
-}
-
-/// Adds the workflows of this node's shards whose jobs are stuck.
-pub(crate) async fn add_stuck_jobs(
-    lost: &mut Lost,
-    attempts: &RunningAttempts,
-    diagnostician: &dyn Diagnostician,
-    namespace: Uuid,
-) -> Result<(), WireError> {
-    let mut by_queue = BTreeMap::<String, Vec<(ExecutionKey, AwaitedJob)>>::new();
-    for (key, job) in attempts.awaited_jobs(namespace) {
-        by_queue.entry(job.queue.clone()).or_default().push((key, job));
-    }
-    for (queue, mut jobs) in by_queue {
-        jobs.sort_unstable_by_key(|(_, job)| job.since);
-        let asked = Vec::from_iter(
-            jobs.iter().take(LISTED_MAX).map(|(key, job)| (job.id(key.run_id), job.is_taken)),
-        );
-        let stuck: HashSet<_> =
-            diagnostician.stuck_jobs(namespace, &queue, &asked).await?.into_iter().collect();
-        // If no worker takes any of the oldest jobs, none takes the later ones.
-        let mut untaken = asked.iter().filter(|(_, is_taken)| !is_taken).peekable();
-        let holds_all = untaken.peek().is_some() && untaken.all(|(id, _)| stuck.contains(id));
-        let mut waiting = LostAttempts::default();
-        for (index, (key, job)) in jobs.into_iter().enumerate() {
-            if asked.get(index).map_or(holds_all && !job.is_taken, |(id, _)| stuck.contains(id)) {
-                waiting.workflows.entry(key.run_id).or_insert((job.since, key.id));
-            }
-        }
-        if !waiting.workflows.is_empty() {
-            lost.insert(task_queue_of(&queue).into(), waiting);
-        }
-    }
-    Ok(())
 }
 
 impl Stranded {

@@ -6,38 +6,41 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use base::error::WireError;
 use base::hash::HashSet;
-use engine::explain::Surroundings;
 use engine::explain::problem::{Lacks, LostAttempts, UnservedQueue, is_unserved};
+use engine::explain::{AwaitedJob, ExplainContext};
 use engine::routing::deployment::Version;
 use engine::routing::matching::Presence;
 use engine::search::search_attributes::{PROBLEM_QUEUE, STUCK};
-use engine::values::time::Timestamp;
+use futures_util::future::BoxFuture;
 use proto::job_queue;
-use store::{Column, Filter, RowValue, VALUES_MAX, Value};
+use rpc::error::WireError;
+use store::{Column, ExecutionKey, Filter, RowValue, VALUES_MAX, Value};
 use uuid::Uuid;
 
-use super::diagnostician::DiagnosticianSlot;
 use super::stranded;
 use super::stranded::{
     AskStranded, InQueue, LISTED_MAX, Lost, Stranded, UnservedParts, insert_up_to,
 };
 use crate::Node;
-use crate::matching::{ListedQueue, Matching, Part, QueueKind, Survey};
-use crate::shard::{RunningAttempts, Shards};
+use crate::matching::{ListedQueue, Part, QueueKind, Survey};
 use crate::visibility::stuck;
-use peers::id_of;
 
 /// Among how many task queues those without a worker are found. Those whose tasks wait longest come first.
 const QUEUES_MAX: usize = 1000;
 
-#[derive(Clone)]
-pub struct Unserved {
-    matching: Matching,
-    attempts: RunningAttempts,
-    diagnostician: DiagnosticianSlot,
-    started: Timestamp,
+/// One search in a namespace.
+pub struct Unserved<'n> {
+    node: &'n Node,
+    namespace: Uuid,
+    behind_jobs: Option<BoxFuture<'n, BehindJobs>>,
+}
+
+/// The workflows of this node's shards whose jobs are stuck.
+pub struct BehindJobs {
+    pub lost: Lost,
+    /// Whether all their job queues could be read.
+    pub is_complete: bool,
 }
 
 /// A filter that the store can apply.
@@ -71,8 +74,14 @@ pub struct Counted {
 }
 
 impl Node {
-    pub fn unserved(&self) -> Unserved {
-        Unserved::new(&self.shards, &self.matching, &self.diagnostician, self.started)
+    /// A search that knows nothing of the jobs that this node's workflows wait for.
+    pub fn unserved(&self, namespace: Uuid) -> Unserved<'_> {
+        Unserved { node: self, namespace, behind_jobs: None }
+    }
+
+    /// The jobs that the workflows of this node's shards wait for.
+    pub fn awaited_jobs(&self, namespace: Uuid) -> Vec<(ExecutionKey, AwaitedJob)> {
+        self.shards.running_attempts().awaited_jobs(namespace)
     }
 
     /// A survey that has asked no other node yet.
@@ -81,39 +90,28 @@ impl Node {
     }
 }
 
-impl Unserved {
-    /// `started` is when the node started.
-    pub(crate) fn new(
-        shards: &Shards,
-        matching: &Matching,
-        diagnostician: &DiagnosticianSlot,
-        started: Timestamp,
-    ) -> Self {
-        let (attempts, diagnostician) =
-            (shards.running_attempts().clone(), Arc::clone(diagnostician));
-        Self { matching: matching.clone(), attempts, diagnostician, started }
+impl<'n> Unserved<'n> {
+    /// Adds the workflows whose jobs are stuck. Most filters do not need them, and then the future is not polled.
+    #[must_use]
+    pub fn including(self, behind_jobs: BoxFuture<'n, BehindJobs>) -> Self {
+        Self { behind_jobs: Some(behind_jobs), ..self }
     }
 
     /// This node's share, and whether it is complete.
-    async fn lost(&self, survey: &Survey, request: &AskStranded) -> (Lost, bool) {
-        let namespace = id_of(&request.namespace);
-        let mut lost = stranded::lost(&self.attempts, survey, namespace).await;
-        let Some(diagnostician) = self.diagnostician.get().filter(|_| request.with_jobs) else {
+    async fn lost(self, survey: &Survey, request: &AskStranded) -> (Lost, bool) {
+        let attempts = self.node.shards.running_attempts();
+        let mut lost = stranded::lost(attempts, survey, self.namespace).await;
+        let Some(behind_jobs) = self.behind_jobs.filter(|_| request.with_jobs) else {
             return (lost, true);
         };
-        let added =
-            stranded::add_stuck_jobs(&mut lost, &self.attempts, diagnostician.as_ref(), namespace)
-                .await;
-        (lost, added.is_ok())
-    }
-
-    fn survey(&self) -> Survey {
-        Survey::new(self.matching.clone(), self.started)
+        let behind_jobs = behind_jobs.await;
+        lost.extend(behind_jobs.lost);
+        (lost, behind_jobs.is_complete)
     }
 
     /// Reads all tasks that wait without a worker.
-    pub async fn count(&self, survey: &Survey, namespace: Uuid) -> Counted {
-        let found = self.find(survey, namespace, &|_| true, None).await;
+    pub async fn count(self, survey: &Survey) -> Counted {
+        let found = self.find(survey, &|_| true, None).await;
         let counted = |(queue, it): (_, InQueue)| {
             (queue, (it.workflow_count as usize, it.activity_count as usize))
         };
@@ -123,12 +121,12 @@ impl Unserved {
 
     /// Adds up the shares of all nodes. `named_max` is as in [`AskStranded`].
     async fn find(
-        &self,
+        self,
         survey: &Survey,
-        namespace: Uuid,
         chosen: &(dyn Fn(&str) -> bool + Sync),
         named_max: Option<usize>,
     ) -> Found {
+        let Self { node, namespace, .. } = self;
         let (count, listed) = survey.list(namespace, QUEUES_MAX).await;
         // Queues where nothing waits are the last ones.
         let last = listed.last().filter(|_| count > listed.len());
@@ -142,7 +140,7 @@ impl Unserved {
             AskStranded { namespace: namespace.into(), queues: parts, named_max, with_jobs: true };
         let ((lost, has_all_lost), remote) =
             tokio::join!(self.lost(survey, &request), survey.ask(&request));
-        let local = Stranded::find(&self.matching, &request, &lost);
+        let local = Stranded::find(&node.matching, &request, &lost);
         let mut found = Found {
             queues: queues.into_iter().zip(local.queues).collect(),
             lost,
@@ -155,23 +153,22 @@ impl Unserved {
 
     /// Answers a peer.
     pub async fn report(self, request: AskStranded) -> Stranded {
-        let (lost, is_complete) = self.lost(&self.survey(), &request).await;
-        let mut share = Stranded::find(&self.matching, &request, &lost).with(lost);
+        let node = self.node;
+        let (lost, is_complete) = self.lost(&node.survey(), &request).await;
+        let mut share = Stranded::find(&node.matching, &request, &lost).with(lost);
         share.is_cut |= !is_complete;
         share
     }
 
     /// Workflows that do not progress by themselves, for whatever reason.
-    pub async fn stuck(&self, namespace: Uuid) -> Resolved {
-        self.stuck_and_behind_jobs(namespace).await.0
+    pub async fn stuck(self) -> Resolved {
+        self.stuck_and_behind_jobs().await.0
     }
 
     /// As [`Self::stuck`], with a filter for those of them that wait for a job, if any does.
-    pub(super) async fn stuck_and_behind_jobs(
-        &self,
-        namespace: Uuid,
-    ) -> (Resolved, Option<Filter>) {
-        let found = self.find(&self.survey(), namespace, &|_| true, Some(LISTED_MAX)).await;
+    pub async fn stuck_and_behind_jobs(self) -> (Resolved, Option<Filter>) {
+        let survey = self.node.survey();
+        let found = self.find(&survey, &|_| true, Some(LISTED_MAX)).await;
         let is_of_jobs = |queue: &str| job_queue(queue).is_some();
         let has_jobs = found.lost.keys().any(|queue| is_of_jobs(queue));
         let waiting = Waiting::new(found);
@@ -184,7 +181,7 @@ impl Unserved {
     ///
     /// # Errors
     /// If the filter is too large with these ids.
-    pub async fn resolve(&self, namespace: Uuid, filter: Filter) -> Result<Resolved, WireError> {
+    pub async fn resolve(self, filter: Filter) -> Result<Resolved, WireError> {
         let conditions = RefCell::new(Vec::new());
         let filter = filter.map(&|part| {
             conditions.borrow_mut().extend(Condition::of(&part).map(|it| (it, part.clone())));
@@ -199,8 +196,8 @@ impl Unserved {
         };
         // A filter with more ids is refused.
         let named_max = (conditions.len() * LISTED_MAX).min(VALUES_MAX + LISTED_MAX);
-        let waiting =
-            Waiting::new(self.find(&self.survey(), namespace, &chosen, Some(named_max)).await);
+        let survey = self.node.survey();
+        let waiting = Waiting::new(self.find(&survey, &chosen, Some(named_max)).await);
         let filter = filter.map(&|part| match Condition::of(&part) {
             Some(Condition::Always) => Filter::True,
             Some(Condition::Never) => Filter::Or(Vec::new()),
@@ -283,7 +280,7 @@ fn by_name(listed: Vec<ListedQueue>) -> Vec<(Arc<str>, Vec<ListedQueue>)> {
 struct Judge<'s> {
     survey: &'s Survey,
     namespace: Uuid,
-    server: Surroundings,
+    server: ExplainContext,
 }
 
 impl Judge<'_> {

@@ -1,7 +1,7 @@
 //! Tells other nodes what waits in the queues of this one, and hears the same from them. The rules are in
 //! [`engine::routing::matching::WorkStealing`].
 //!
-//! Each peer has an outbox with the newest announcement of each queue. Any call to or from that peer takes it along as a rider.
+//! Each peer has an outbox with the newest announcement of each queue. It is piggybacked on any call to or from that peer.
 //! Only an urgent announcement gets a call of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,8 +9,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::background::Vital;
-use base::clock::Clock;
 use base::sync::{Mutex, lock};
+use clock::Clock;
 use engine::routing::deployment::Version;
 use engine::routing::matching::{Announcement, Notice, Peer};
 use engine::values::time::Timestamp;
@@ -25,10 +25,10 @@ use uuid::Uuid;
 
 use super::queue::{Announcer, Due, Queue};
 use super::{Matching, QueueKey, QueueKind, Shared};
-use peers::{Kind, PeerRequest, Peers, Riders, id_of};
+use peers::{Kind, PeerRequest, Peers, Piggyback, id_of};
 
 /// More announcements get a call of their own, because they would delay a ping.
-const RIDERS_MAX: usize = 256;
+const PIGGYBACKED_MAX: usize = 256;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Announcements {
@@ -73,7 +73,7 @@ struct Outbox {
     is_urgent: bool,
     /// A peer gets one request at a time, because an older one does not notice if an announcement overtakes another.
     is_sending: bool,
-    takes_riders: bool,
+    takes_piggybacked: bool,
 }
 
 /// Starts the task that announces.
@@ -82,7 +82,7 @@ pub(super) fn start(
     (peers, vital): (Arc<Peers>, &Vital),
     clock: &Arc<dyn Clock>,
 ) -> (Announcer, Arc<Outboxes>) {
-    peers.carry(AnnouncementRiders(Weak::clone(matching)));
+    peers.set_piggyback(PiggybackedAnnouncements(Weak::clone(matching)));
     let forgetting = forget_nodes(peers.membership.views(), Weak::clone(matching));
     let (due, changed) = mpsc::unbounded_channel();
     let outboxes = Arc::new(Outboxes { peers, all: Mutex::default(), filled: Notify::new() });
@@ -160,7 +160,8 @@ impl Outboxes {
         let others = view.members.iter().filter(|member| member.id != self.peers.id);
         let peers = Vec::from_iter(others.map(|member| Peer {
             id: member.id,
-            takes_riders: outboxes.get(&member.id).is_some_and(|outbox| outbox.takes_riders),
+            takes_piggybacked:
+                outboxes.get(&member.id).is_some_and(|outbox| outbox.takes_piggybacked),
             is_silent: self.peers.is_silent(member.id),
         }));
         let Notice { announcement, urgent, due_ns } = queue.announce(due_ns, &peers);
@@ -188,7 +189,7 @@ impl Outboxes {
         let (view, (_, outboxes)) = (self.peers.view(), &mut *lock(&self.all));
         outboxes.retain(|id, _| view.member(*id).is_some());
         let urgent = outboxes.iter_mut().filter(|(_, outbox)| {
-            !outbox.is_sending && (outbox.is_urgent || outbox.waiting.len() > RIDERS_MAX)
+            !outbox.is_sending && (outbox.is_urgent || outbox.waiting.len() > PIGGYBACKED_MAX)
         });
         let take = |(id, outbox): (&Uuid, &mut Outbox)| {
             outbox.is_sending = true;
@@ -228,24 +229,26 @@ impl Outbox {
     }
 }
 
-struct AnnouncementRiders(Weak<Shared>);
+struct PiggybackedAnnouncements(Weak<Shared>);
 
-impl Riders for AnnouncementRiders {
+impl Piggyback for PiggybackedAnnouncements {
     fn take(&self, peer: Uuid) -> Vec<u8> {
         let taken = self.0.upgrade().and_then(|shared| {
             let mut all = lock(&shared.outboxes.as_ref()?.all);
             let outbox = all.1.get_mut(&peer)?;
-            (outbox.takes_riders && outbox.waiting.len() <= RIDERS_MAX).then(|| outbox.take())
+            (outbox.takes_piggybacked && outbox.waiting.len() <= PIGGYBACKED_MAX)
+                .then(|| outbox.take())
         });
         taken.unwrap_or_default().encode_to_vec()
     }
 
-    fn receive(&self, peer: Uuid, rider: &[u8]) {
+    fn receive(&self, peer: Uuid, piggybacked: &[u8]) {
         let Some(shared) = self.0.upgrade() else { return };
         if let Some(outboxes) = &shared.outboxes {
-            lock(&outboxes.all).1.entry(peer).or_default().takes_riders = true;
+            lock(&outboxes.all).1.entry(peer).or_default().takes_piggybacked = true;
         }
-        if let Some(announcements) = Announcements::decode(rider).ok().filter(|_| !rider.is_empty())
+        if let Some(announcements) =
+            Announcements::decode(piggybacked).ok().filter(|_| !piggybacked.is_empty())
         {
             Matching { shared }.receive_announcements(peer, announcements);
         }

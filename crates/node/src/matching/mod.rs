@@ -43,18 +43,18 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::background::Vital;
-use base::clock::Clock;
 use base::hash::{Equivalent, HashMap};
 use base::sync::{Mutex, lock};
+use clock::Clock;
 use engine::execution::{ActivityTaskOffer, WorkflowTaskOffer};
 use engine::routing::deployment::{Directive, Version};
 use engine::routing::matching::{
     POLLER_TTL, QUERY_POLLER_WITHIN, RateLimit, STICKY_POLLER_WITHIN, Steal,
 };
 use engine::values::rejection::Rejection;
-use net::connections::ClientConnection;
 use proto::temporal::api::enums::v1::{TaskQueueType, VersioningBehavior};
 use proto::temporal::api::taskqueue::v1::TaskQueueConfig;
+use rpc::connections::ClientConnection;
 use store::ExecutionKey;
 use telemetry::metrics::Metrics;
 use telemetry::traces::SpanContext;
@@ -218,7 +218,7 @@ impl Matching {
     pub(crate) fn recovered(&self) {
         self.shared.recovering.store(false, Ordering::Release);
         let now_ns = self.now_ns();
-        // A queue that is created after this look reads the flag that was stored above.
+        // A queue that is created after this check reads the flag that was stored above.
         self.all_queues().iter().for_each(|queue| queue.let_go(now_ns));
     }
 
@@ -408,7 +408,7 @@ impl Matching {
         }
         if let Some(connection) = connection.filter(|_| delivery.is_some()) {
             let sends_heartbeats = !poll.worker_instance_key.is_empty();
-            connection.expect_silence(sdks::silence_max(&poll.sdk.0, sends_heartbeats));
+            connection.expect_silence(sdk_failures::silence_max(&poll.sdk.0, sends_heartbeats));
         }
         if delivery.is_none() && !poll.sticky && poll.remote.is_none() {
             queue.counts.poll_timed_out((kind.task_queue_type(), name));

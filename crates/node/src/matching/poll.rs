@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use engine::routing::deployment::Version;
 use engine::routing::matching::Rank;
-use net::connections::ClientConnection;
 use proto::temporal::api::common::v1::{WorkerVersionCapabilities, WorkerVersionStamp};
 use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
+use rpc::connections::ClientConnection;
 use tokio::time::Instant;
 
 #[derive(Debug, Clone)]

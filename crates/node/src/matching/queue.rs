@@ -8,9 +8,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::background::restarting;
-use base::clock::Clock;
 use base::hash::HashMap;
 use base::sync::{Mutex, lock};
+use clock::Clock;
 use engine::execution::Priority;
 use engine::routing::deployment::Version;
 use engine::routing::matching::{
@@ -18,9 +18,9 @@ use engine::routing::matching::{
     WorkerId,
 };
 use engine::values::time::Timestamp;
-use net::connections::ClientConnection;
 use proto::temporal::api::enums::v1::TaskQueueType;
 use proto::temporal::api::taskqueue::v1::{PollerScalingDecision, TaskQueueConfig};
+use rpc::connections::ClientConnection;
 use store::ExecutionKey;
 use telemetry::metrics::{Counts, Metrics};
 use tokio::sync::oneshot;

@@ -13,7 +13,7 @@ use proto::temporal::api::deployment::v1::{WorkerDeploymentOptions, WorkerDeploy
 use super::QueueKind;
 use peers::{Kind, PeerRequest};
 
-/// When a report has so many bytes, each further queue in it has only one worker.
+/// When a report has this many bytes, each further queue in it has only one worker.
 pub(super) const REPORT_BYTES_MAX: usize = 8 << 20;
 
 /// Asks for the workers and the backlog of task queues, of all kinds and versions.

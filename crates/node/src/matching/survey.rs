@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::hash::HashMap;
 use base::sync::{Mutex, lock};
-use engine::explain::Surroundings;
+use engine::explain::ExplainContext;
 use engine::routing::deployment::Version;
 use engine::routing::matching::{POLLER_TTL, Presence};
 use engine::values::time::Timestamp;
@@ -128,14 +128,14 @@ impl Survey {
     }
 
     /// Says since when all polls are known: since the first of the nodes started, or since one was lost.
-    pub fn server(&self) -> Surroundings {
+    pub fn server(&self) -> ExplainContext {
         let (lost, first) = (self.lost_node(), lock(&self.remote).first_started);
         let started = first.map_or(self.started, |first| first.min(self.started));
-        Surroundings {
+        ExplainContext {
             now: Timestamp(self.matching.now_ns()),
             server_started: lost.map_or(started, |lost| lost.max(started)),
             has_lost_node: lost.is_some(),
-            ..Surroundings::default()
+            ..ExplainContext::default()
         }
     }
 

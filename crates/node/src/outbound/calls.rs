@@ -5,11 +5,11 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::error::CallError;
 use base::fair_semaphore::FairSemaphore;
 use engine::Namespace;
 use engine::execution::{Input, Reply};
 use futures_util::FutureExt as _;
+use rpc::error::CallError;
 use store::ExecutionKey;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;

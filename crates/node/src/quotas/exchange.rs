@@ -20,8 +20,8 @@ use peers::{Kind, PeerRequest, Peers};
 /// How long a node collects calls before it tells the others, unless a call waits.
 const COLLECT_FOR: Duration = Duration::from_millis(20);
 /// How long a call waits for the other nodes. Then the node decides with what it knows.
-const CALL_PATIENCE: Duration = Duration::from_millis(250);
-const PEER_PATIENCE: Duration = Duration::from_secs(1);
+const CALL_TIMEOUT: Duration = Duration::from_millis(250);
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, PartialEq, Message)]
 pub struct Usage {
@@ -78,7 +78,7 @@ impl Exchange {
         }
         let (mut rounds, mut next) = (self.rounds.subscribe(), 0);
         self.rounds.send_modify(|rounds| (next, rounds.is_wanted) = (rounds.begun + 1, true));
-        let _ = timeout(CALL_PATIENCE, rounds.wait_for(|rounds| rounds.ended >= next)).await;
+        let _ = timeout(CALL_TIMEOUT, rounds.wait_for(|rounds| rounds.ended >= next)).await;
     }
 
     /// Never returns. `now` is the time of the ledger.
@@ -121,7 +121,7 @@ impl Exchange {
             return;
         }
         if !self.peers.is_silent(peer.id)
-            && let Ok(Ok(heard)) = timeout(PEER_PATIENCE, self.peers.ask(peer, &told)).await
+            && let Ok(Ok(heard)) = timeout(PEER_TIMEOUT, self.peers.ask(peer, &told)).await
         {
             return hear(ledger, peer.id, heard, now());
         }

@@ -16,7 +16,7 @@ const ROUNDING: f64 = 1e-9;
 
 /// With room for fewer calls, a node of a cluster asks the others before it decides.
 const ROOM_MIN: i64 = 20;
-/// The nodes of a cluster may use the same room at the same moment. Later calls make up for the calls of so many seconds.
+/// The nodes of a cluster may use the same room at the same moment. Later calls make up for the calls of this many seconds.
 const DEBT_MAX: f64 = 10.0;
 
 /// One of the limits of a quota.

@@ -19,11 +19,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use base::clock::wall_time;
-use base::error::CallError;
 use base::sync::lock;
+use clock::wall_time;
 use engine::values::rejection::Rejection;
 use proto::steadfast::api::v1::{Quota, QuotaStatus};
+use rpc::error::CallError;
 use store::StoreError;
 use tokio::time::Instant;
 use uuid::Uuid;

@@ -1,7 +1,8 @@
 //! Answers to callers. A shard often knows an answer before the commit that it rests on is durable.
 
 use engine::execution::UpdateStage;
-use engine::workflows::workflow::query::Direct;
+use engine::values::rejection::Rejection;
+use engine::workflows::workflow::query::{Direct, Route};
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
 use proto::temporal::api::query::v1::WorkflowQueryResult;
 use tokio::sync::oneshot;
@@ -13,7 +14,7 @@ use super::CallError;
 pub(super) type AnswerTo<T> = oneshot::Sender<Result<T, CallError>>;
 
 /// An answer to a caller, who may have disconnected.
-pub(super) trait Answer: Send {
+pub(crate) trait Answer: Send {
     /// Sends the answer, or the error in its place.
     fn send(self: Box<Self>, outcome: Result<(), CallError>);
 }
@@ -45,3 +46,16 @@ pub enum QueryAnswer {
 
 /// A stage that an update has reached.
 pub(super) type News = Result<UpdateStage, CallError>;
+
+/// The answer to a caller whose query the shard does not keep.
+pub(super) fn answer_for(run_id: Uuid, route: Route) -> QueryAnswer {
+    match route {
+        Route::Rejected(status) => QueryAnswer::Rejected(status),
+        Route::Direct(direct) => QueryAnswer::Direct(run_id, direct),
+        Route::WithWorkflowTask => QueryAnswer::Unanswered,
+    }
+}
+
+pub(super) fn internal(message: &str) -> CallError {
+    CallError::Rejected(Rejection::Internal(message.to_owned()))
+}

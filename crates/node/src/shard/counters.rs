@@ -7,7 +7,8 @@ use base::hash::HashSet;
 use base::sync::{Mutex, lock};
 use engine::explain::statistics::{Histogram, POINT};
 use engine::values::time::Timestamp;
-use telemetry::metrics::{self, Exposition, Labels, names};
+use telemetry::metrics;
+use telemetry::metrics::{Exposition, Labels, names};
 use tokio::time::Instant;
 use uuid::Uuid;
 

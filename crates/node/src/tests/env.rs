@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use base::clock::{Clock, Waits};
 use base::sync::{Mutex, lock};
 use bytes::Bytes;
+use clock::{Clock, Waits};
 use engine::Namespace;
 use engine::execution::{ActivityFailed, ActivityTarget, Reply, WorkflowTaskCompletedReply, token};
 use engine::values::steady_time::SteadyTime;
@@ -180,7 +180,7 @@ pub(super) struct TestEnv {
 }
 
 /// The time limit of all waits: long enough for everything that a test expects.
-pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(20);
 const CACHE: usize = 64 << 20;
 const START: Timestamp = Timestamp(1_700_000_000_000_000_000);
 pub(super) const RETENTION: Duration = Duration::from_secs(24 * 3600);
@@ -233,7 +233,7 @@ impl TestEnv {
             cache_bytes_max,
             clock: clock.clone(),
             seed: 7,
-            recovery_wait_max: PATIENCE,
+            recovery_wait_max: TIMEOUT,
             ..NodeOptions::default()
         };
         let (node, _) = Node::start(
@@ -305,7 +305,7 @@ impl TestEnv {
             build: None,
             sdk: Default::default(),
             connection: None,
-            until: Instant::now() + PATIENCE,
+            until: Instant::now() + TIMEOUT,
             remote: None,
         }
     }
@@ -421,7 +421,7 @@ impl TestEnv {
     }
 
     pub(super) async fn closed(&self, workflow_id: &str, run_id: Uuid) -> Option<EventType> {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         let when = crate::shard::When::Closed;
         let close = self
             .node
@@ -434,11 +434,11 @@ impl TestEnv {
     }
 
     pub(super) async fn until<F: Future<Output = bool>>(&self, mut question: impl FnMut() -> F) {
-        let patience = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while !question().await {
             // The test may have moved the clock.
             self.node.shards.clock_jumped();
-            assert!(Instant::now() < patience, "the condition never became true");
+            assert!(Instant::now() < deadline, "the condition never became true");
             tokio::task::yield_now().await;
         }
     }

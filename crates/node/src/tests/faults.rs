@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::env::{
-    PATIENCE, RETENTION, TestEnv, complete_workflow, queue, schedule_activity, start_child,
+    RETENTION, TIMEOUT, TestEnv, complete_workflow, queue, schedule_activity, start_child,
     start_timer,
 };
 use crate::Fault;
@@ -234,7 +234,7 @@ async fn a_caller_waits_for_only_one_attempt_to_open_the_first_epoch() {
         env.node.ready().await.unwrap();
         store.refusals_wait.send_replace(false);
     };
-    let (started, ()) = tokio::join!(biased; timeout(PATIENCE, env.try_start("order-1")), refuse);
+    let (started, ()) = tokio::join!(biased; timeout(TIMEOUT, env.try_start("order-1")), refuse);
     unavailable(started.unwrap());
 }
 
@@ -269,7 +269,7 @@ async fn a_timer_does_not_wait_behind_deletions() {
     env.pass(rest + Duration::from_secs(1));
     // The first deletions end only after the timer's write.
     let mut wait = store.deletions_wait.subscribe();
-    timeout(PATIENCE, wait.wait_for(|wait| !wait)).await.unwrap().unwrap();
+    timeout(TIMEOUT, wait.wait_for(|wait| !wait)).await.unwrap().unwrap();
     assert_eq!(env.workflow_task().await.run_id, run_id);
 }
 
@@ -323,6 +323,18 @@ async fn an_idle_node_sees_that_the_disk_is_full() {
     // The disk has room again.
     store.full.store(false, Ordering::SeqCst);
     assert_eq!(env.node.ready().await, Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_write_fails_a_probe_but_is_no_diagnosis_unless_it_lasts() {
+    let (store, env) = faulty().await;
+    *lock(&store.probe_time) = Some(Duration::from_secs(2));
+    for (lasted, diagnosis) in [(0, Ok(())), (10, Err(Fault::StoreSilent))] {
+        env.clock.advance(Duration::from_secs(5));
+        assert_eq!(env.node.ready().await, Err(Fault::StoreSilent));
+        env.clock.advance(Duration::from_secs(lasted));
+        assert_eq!(env.node.ready_soon().await, diagnosis);
+    }
 }
 
 #[tokio::test]

@@ -11,7 +11,7 @@ use test_stores::FaultyStore;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::env::{PATIENCE, TestEnv, complete_workflow, decode, marker};
+use super::env::{TIMEOUT, TestEnv, complete_workflow, decode, marker};
 use crate::shard::{CallError, HistoryCursor, HistoryPage, HistoryRequest, When};
 
 fn request(from: Option<HistoryCursor>, page_size: usize, reverse: bool) -> HistoryRequest {
@@ -156,7 +156,7 @@ async fn a_reader_waits_for_more() {
     let nothing = page(&env, wait(Instant::now())).await;
     assert!(nothing.fragments.is_empty() && nothing.open);
     assert_eq!(nothing.next, first.next);
-    let mut more = Box::pin(page(&env, wait(Instant::now() + PATIENCE)));
+    let mut more = Box::pin(page(&env, wait(Instant::now() + TIMEOUT)));
     assert!((&mut more).now_or_never().is_none());
     env.signal("order-1", "go").await.unwrap();
     let events = decode(&more.await.fragments);

@@ -17,7 +17,7 @@ use proto::temporal::api::workflowservice::v1::{
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
-use super::env::{PATIENCE, TestEnv, complete_workflow, queue, schedule_nexus_operation};
+use super::env::{TIMEOUT, TestEnv, complete_workflow, queue, schedule_nexus_operation};
 
 /// Where to report the headers of requests, and the status to answer.
 type Elsewhere = (mpsc::UnboundedSender<HeaderMap>, StatusCode);
@@ -69,7 +69,7 @@ async fn described<T>(
     let now = engine::values::time::Timestamp(i64::MAX);
     let shards = &env.node.shards;
     let read = || shards.read(&env.namespace, "w", None, move |state| describe(state, now));
-    let found = tokio::time::timeout(PATIENCE, async {
+    let found = tokio::time::timeout(TIMEOUT, async {
         loop {
             if let Some(found) = look(read().await.unwrap()) {
                 return found;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use base::clock::Clock;
+use clock::Clock;
 use engine::execution::{Kind, Priority, WorkflowTaskOffer};
 use engine::routing::deployment::{Directive, Version};
 use engine::values::time::Timestamp;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use engine::routing::matching::{Departure, Presence};
-use net::connections::ClientConnection;
+use rpc::connections::ClientConnection;
 use tokio::time::Instant;
 
 use super::env::TestEnv;

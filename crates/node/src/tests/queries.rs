@@ -11,7 +11,7 @@ use proto::temporal::api::workflowservice::v1::{
 };
 use tokio::time::Instant;
 
-use super::env::{PATIENCE, TestEnv, complete_workflow, request, sticky};
+use super::env::{TIMEOUT, TestEnv, complete_workflow, request, sticky};
 use crate::shard::CallError;
 use crate::{PolledKind, PolledWorkflowTask};
 
@@ -51,7 +51,7 @@ async fn started(env: &TestEnv) {
 async fn a_query_goes_alone_when_no_workflow_task_is_pending() {
     let env = TestEnv::new().await;
     started(&env).await;
-    let (response, ()) = tokio::join!(ask(&env, PATIENCE), async {
+    let (response, ()) = tokio::join!(ask(&env, TIMEOUT), async {
         let task = env.workflow_task().await;
         assert!(
             matches!(&task.kind, PolledKind::Query { query, .. } if query.query_type == "state")
@@ -72,7 +72,7 @@ async fn a_query_that_waits_for_a_worker_follows_its_shard() {
         env.workflow_task().await
     };
     tokio::select! {
-        response = ask(&env, 2 * PATIENCE) => assert!(matches!(response, Err(CallError::ShardNotHere(_)))),
+        response = ask(&env, 2 * TIMEOUT) => assert!(matches!(response, Err(CallError::ShardNotHere(_)))),
         task = moves => panic!("{task:?}"),
     }
 }
@@ -82,7 +82,7 @@ async fn a_query_whose_caller_has_disconnected_leaves_its_queue() {
     let env = TestEnv::new().await;
     started(&env).await;
     let response = {
-        let mut response = Box::pin(ask(&env, PATIENCE));
+        let mut response = Box::pin(ask(&env, TIMEOUT));
         env.until(|| {
             let pending = (&mut response).now_or_never().is_none();
             let waits = pending && env.node.matching.waiting_task_count() == 1;
@@ -99,7 +99,7 @@ async fn a_query_whose_caller_has_disconnected_leaves_its_queue() {
 async fn a_failed_query_tells_why() {
     let env = TestEnv::new().await;
     started(&env).await;
-    let (response, ()) = tokio::join!(ask(&env, PATIENCE), async {
+    let (response, ()) = tokio::join!(ask(&env, TIMEOUT), async {
         let task = env.workflow_task().await;
         respond(&env, &task, QueryResultType::Failed);
     });
@@ -110,7 +110,7 @@ async fn a_failed_query_tells_why() {
 async fn a_query_goes_with_the_pending_workflow_task() {
     let env = TestEnv::new().await;
     env.start("order-1").await;
-    let mut response = Box::pin(ask(&env, PATIENCE));
+    let mut response = Box::pin(ask(&env, TIMEOUT));
     env.until(|| {
         (&mut response).now_or_never().map_or_else(
             || {
@@ -143,7 +143,7 @@ async fn a_query_goes_with_the_pending_workflow_task() {
 async fn a_query_that_a_completion_leaves_unanswered_goes_alone() {
     let env = TestEnv::new().await;
     env.start("order-1").await;
-    let (response, ()) = tokio::join!(ask(&env, PATIENCE), async {
+    let (response, ()) = tokio::join!(ask(&env, TIMEOUT), async {
         env.work(vec![]).await;
         let task = env.workflow_task().await;
         assert!(matches!(task.kind, PolledKind::Query { .. }));
@@ -156,7 +156,7 @@ async fn a_query_that_a_completion_leaves_unanswered_goes_alone() {
 async fn a_query_survives_a_step_that_panics() {
     let env = TestEnv::new().await;
     env.start("order-1").await;
-    let (response, ()) = tokio::join!(ask(&env, PATIENCE), async {
+    let (response, ()) = tokio::join!(ask(&env, TIMEOUT), async {
         // The query waits for the workflow task by now.
         assert!(env.signal("order-1", "panic").await.is_err());
         env.until(async || env.signal("order-1", "fine").await.is_ok()).await;
@@ -173,7 +173,7 @@ async fn a_dead_sticky_worker_is_passed_over() {
     env.start("order-1").await;
     let task = env.workflow_task().await;
     env.complete_with(&task, sticky(vec![], "sticky-1", Duration::from_secs(10))).await;
-    let (response, ()) = tokio::join!(ask(&env, PATIENCE), async {
+    let (response, ()) = tokio::join!(ask(&env, TIMEOUT), async {
         let task = env.workflow_task().await;
         respond(&env, &task, QueryResultType::Answered);
     });
@@ -194,9 +194,9 @@ async fn a_closed_run_can_be_queried_or_not() {
         ..Default::default()
     };
     let rejected =
-        env.node.query(&env.namespace, None, request, Instant::now() + PATIENCE).await.unwrap();
+        env.node.query(&env.namespace, None, request, Instant::now() + TIMEOUT).await.unwrap();
     assert!(rejected.query_rejected.is_some());
-    let (response, ()) = tokio::join!(ask(&env, PATIENCE), async {
+    let (response, ()) = tokio::join!(ask(&env, TIMEOUT), async {
         let task = env.workflow_task().await;
         respond(&env, &task, QueryResultType::Answered);
     });

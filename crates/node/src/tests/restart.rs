@@ -8,7 +8,7 @@ use proto::temporal::api::enums::v1::EventType;
 use test_stores::Folder;
 use tokio::time::Instant;
 
-use super::env::{PATIENCE, TestEnv, complete_workflow, schedule_activity, start_timer};
+use super::env::{TIMEOUT, TestEnv, complete_workflow, schedule_activity, start_timer};
 use crate::matching::QueueKind;
 use crate::shard::CallError;
 
@@ -150,7 +150,7 @@ async fn a_run_that_keeps_failing_is_left_alone_after_a_restart() {
     env.start("broken").await;
     // Each failure makes the pause longer. Only workers that came later get the task before the pause ends.
     for worker in ["a", "b", "c", "d", "e", "f"] {
-        let task = poll(&env, worker, Instant::now() + PATIENCE).await;
+        let task = poll(&env, worker, Instant::now() + TIMEOUT).await;
         env.fail(&task.unwrap()).await;
         env.clock.advance(Duration::from_millis(1));
     }

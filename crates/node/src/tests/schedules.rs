@@ -100,6 +100,31 @@ async fn after_a_correction_the_next_action_comes_at_its_time_of_day() {
     assert_eq!(&*task.workflow_id, "tick-2023-11-14T23:00:00Z");
 }
 
+#[tokio::test]
+async fn a_schedule_follows_a_correction_that_came_while_its_shard_was_closed() {
+    let env = TestEnv::new().await;
+    let (shards, wrong_by) = (&env.node.shards, 5 * 24 * HOUR + 3 * HOUR);
+    env.clock.set_ahead(wrong_by);
+    create(&env, 24 * HOUR, Overlap::Skip).await;
+    let all = Vec::from_iter(shards.serving().into_iter().map(|(shard, _)| shard));
+    for shard in &all {
+        shards.close_shard(*shard).await;
+    }
+    env.clock.set_back(wrong_by);
+    shards.open_shards(&all);
+
+    let soon = env.node.clock.now().after(2 * HOUR);
+    env.until(|| async {
+        let (id, look) = (workflow_id("s"), |state: &Execution| state.next_deadline());
+        let read = shards.read_execution(&env.namespace, Kind::Schedule, id, None, look).await;
+        matches!(read, Ok(Some(deadline)) if deadline < soon)
+    })
+    .await;
+    env.pass(2 * HOUR);
+    let task = env.workflow_task().await;
+    assert_eq!(&*task.workflow_id, "tick-2023-11-15T00:00:00Z");
+}
+
 /// The clock is years ahead for a while. Actions cannot be undone, so the schedule goes on as if nothing had happened.
 #[tokio::test]
 async fn a_leap_of_years_brings_no_actions_until_it_is_believed() {

@@ -10,7 +10,7 @@ use proto::temporal::api::update::v1::{Meta, Request};
 use proto::temporal::api::workflowservice::v1::RespondWorkflowTaskCompletedRequest;
 use tokio::time::Instant;
 
-use super::env::{PATIENCE, TestEnv, request, start_child, start_timer};
+use super::env::{TIMEOUT, TestEnv, request, start_child, start_timer};
 use crate::matching::QueueKind;
 use crate::shard::{CallError, SHARD_COUNT, ShardFault, When};
 use crate::{Fault, UpdateWait};
@@ -89,7 +89,7 @@ async fn a_server_that_has_lost_all_shards_is_not_ready() {
 async fn long_polls_end_empty_when_their_shard_closes() {
     let env = TestEnv::new().await;
     let run_id = env.start("order-1").await;
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + TIMEOUT;
     let shards = &env.node.shards;
     let poll =
         shards.read_when(&env.namespace, "order-1", Some(run_id), When::Closed, until, |_| ());
@@ -106,7 +106,7 @@ async fn the_caller_of_an_update_hears_its_stage_when_the_shard_closes() {
     let request = Request { meta, ..Default::default() };
     let update = UpdateWorkflow { first_execution_run_id: String::new(), request, of_chain: true };
     let wait =
-        UpdateWait { stage: Stage::Completed, until: Instant::now() + PATIENCE, deadline: None };
+        UpdateWait { stage: Stage::Completed, until: Instant::now() + TIMEOUT, deadline: None };
     let updating = env.node.update(&env.namespace, "order-1", None, update, wait);
     let (updated, ()) = tokio::join!(biased; updating, async {
         env.workflow_task().await;

@@ -17,7 +17,7 @@ use store::Check;
 use test_stores::Folder;
 use tokio::time::Instant;
 
-use super::env::{PATIENCE, RETENTION, TestEnv, queue};
+use super::env::{RETENTION, TIMEOUT, TestEnv, queue};
 use crate::shard::When;
 
 fn seconds(seconds: i64) -> Option<proto::Duration> {
@@ -71,7 +71,7 @@ async fn fail(env: &TestEnv, task: &PollActivityTaskQueueResponse) {
 async fn outcome(env: &TestEnv, id: &str) -> Option<ActivityExecutionOutcome> {
     let look = |state: &Execution| state.activity().and_then(activity::outcome);
     let which = (Kind::Activity, id.into(), None);
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + TIMEOUT;
     let shards = &env.node.shards;
     let seen = shards.read_execution_when(&env.namespace, which, When::Closed, until, look);
     seen.await.unwrap().flatten()

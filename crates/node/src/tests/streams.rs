@@ -9,7 +9,7 @@ use proto::steadfast::api::v1 as own;
 use test_stores::FaultyStore;
 use tokio::time::{Instant, sleep};
 
-use super::env::{PATIENCE, RETENTION, TestEnv, complete_workflow};
+use super::env::{RETENTION, TIMEOUT, TestEnv, complete_workflow};
 use crate::shard::CallError;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -22,19 +22,19 @@ fn address() -> Address {
 
 async fn create(env: &TestEnv) {
     env.node.formats.raise().await.unwrap();
-    env.node.shards.create_stream(&env.namespace, &address(), Default::default()).await.unwrap();
+    env.node.streams.create_stream(&env.namespace, &address(), Default::default()).await.unwrap();
 }
 
 async fn append(env: &TestEnv, text: &'static str) -> Result<own::AppendStreamResponse, CallError> {
     let messages = vec![own::StreamMessage { data: text.into(), ..Default::default() }];
     let request = own::AppendStreamRequest { messages, ..Default::default() };
-    env.node.shards.append_stream(&env.namespace, &address(), request).await
+    env.node.streams.append_stream(&env.namespace, &address(), request).await
 }
 
 async fn read(env: &TestEnv, offset: &str) -> Result<own::ReadStreamResponse, CallError> {
     let request = own::ReadStreamRequest { offset: offset.to_owned(), ..Default::default() };
-    let until = Some(Instant::now() + PATIENCE);
-    env.node.shards.read_stream(&env.namespace, &address(), &request, until).await
+    let until = Some(Instant::now() + TIMEOUT);
+    env.node.streams.read_stream(&env.namespace, &address(), &request, until).await
 }
 
 /// Does something when the node has nothing else to do. The tests pause the runtime's time, so this takes none.

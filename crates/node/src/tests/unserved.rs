@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use base::error::WireError;
 use engine::execution::{ActivityTaskOffer, Kind};
 use futures_util::FutureExt as _;
-use net::connections::ClientConnection;
+use rpc::connections::ClientConnection;
+use rpc::error::WireError;
 use store::{Column, ExecutionKey, Filter, Value};
 use tonic::Code;
 use uuid::Uuid;
@@ -42,7 +42,7 @@ impl TestEnv {
 
     fn resolve(&self, query: &str) -> Result<Resolved, WireError> {
         let (filter, _) = filter_and_order(query, &self.namespace).unwrap();
-        self.node.unserved().resolve(self.namespace.id, filter).now_or_never().unwrap()
+        self.node.unserved(self.namespace.id).resolve(filter).now_or_never().unwrap()
     }
 }
 
@@ -121,8 +121,8 @@ async fn a_lost_attempt_is_found_outside_the_cache_and_after_a_restart() {
     let task = env.node.poll_activity_task(&env.namespace, killed).await.unwrap().unwrap();
     env.until(|| async { env.node.shards.counters().cached_executions() == 0 }).await;
     let is_lost = |env: &TestEnv| {
-        let (unserved, survey) = (env.node.unserved(), env.node.survey());
-        let lost = unserved.count(&survey, env.namespace.id).now_or_never().unwrap().lost;
+        let unserved = env.node.unserved(env.namespace.id);
+        let lost = unserved.count(&env.node.survey()).now_or_never().unwrap().lost;
         lost.get("q").is_some_and(|lost| lost.workers.contains("killed"))
     };
     assert!(!is_lost(&env));

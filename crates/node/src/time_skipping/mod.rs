@@ -15,8 +15,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use base::clock::{Clock, SystemClock, Waits};
 use base::sync::{Mutex, lock};
+use clock::{Clock, SystemClock, Waits};
 use engine::values::time::Timestamp;
 use tokio::sync::{Notify, oneshot};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use base::clock::Waits;
+use clock::Waits;
 use engine::values::time::Timestamp;
 use tokio::sync::oneshot;
 

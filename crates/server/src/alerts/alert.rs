@@ -7,6 +7,9 @@ use engine::values::time::Timestamp;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
+/// The reason of recurring work whose last run has failed.
+pub(super) const FAILING: &str = "ScheduleActionFails";
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Alert {
     /// The same for as long as the cause is the same, also after a restart.
@@ -16,7 +19,7 @@ pub(super) struct Alert {
     pub severity: Severity,
     /// `None` if the alert is about the whole server.
     pub namespace: Option<String>,
-    /// Empty unless it is about the workflows of one type.
+    /// Empty unless it is about the workflows of one type, or about recurring work of one kind and state.
     #[serde(default)]
     pub workflow_type: String,
     /// What is wrong, in one sentence.
@@ -33,9 +36,26 @@ pub(super) struct Alert {
     /// The name of its runbook.
     pub runbook: Option<String>,
     pub source: Source,
+    /// Whether a version has stored it that had other rules for recurring work.
+    #[serde(default = "is_inherited_by_default")]
+    pub is_inherited: bool,
+}
+
+fn is_inherited_by_default() -> bool {
+    true
 }
 
 impl Alert {
+    /// Whether it is about a schedule, a cron workflow, a job scheduler or a cron function.
+    pub(super) fn is_recurring(&self) -> bool {
+        self.reason.starts_with("Schedule")
+    }
+
+    /// The reason that counts for its id and for floods. Recurring work keeps its alert when it goes from overdue to failing.
+    pub(super) fn lasting_reason(&self) -> &str {
+        if self.is_recurring() { FAILING } else { &self.reason }
+    }
+
     /// Whether it is about runs or jobs that have ended. Some always fail, so the alert ends when their error is no longer new.
     pub(super) fn is_failure(&self) -> bool {
         self.reason == "JobsFailed"

@@ -11,19 +11,19 @@ use jiff::tz::TimeZone;
 use net::tls::{CertificateKind, Validity};
 use node::cluster::problems;
 use percent_encoding::percent_decode_str;
-use prose::duration::rounded;
-use prose::{cut, size};
 use proto::steadfast::api::v1::{ClusterProblem, Level, Problem, Reason, Text, span};
 use store::Disk;
+use text::duration::rounded;
+use text::{cut, size};
 use ui::{Runbook, segment};
 
-use super::alert::{Alert, Severity, Source, fingerprint};
+use super::alert::{Alert, FAILING, Severity, Source, fingerprint};
 
 const DISK_ALMOST_FULL: &str = "DiskAlmostFull";
 const SERVER_ERRORS: &str = "ServerErrors";
 const CERTIFICATE_EXPIRES: &str = "CertificateExpires";
 
-/// Calls fail too often if at least so many do, and at least this share, in percent.
+/// Calls fail too often if at least this many do, and at least this share, in percent.
 const ERRORS_MIN: u64 = 10;
 const ERROR_PERCENT_MIN: u64 = 5;
 /// In characters. Names and errors come from users and can be long.
@@ -32,7 +32,7 @@ const TEXT_MAX: usize = 400;
 const PAGE_MAX: usize = 2000;
 
 /// All reasons that an alert can have.
-pub(crate) fn reasons() -> Vec<String> {
+pub fn reasons() -> Vec<String> {
     let of_queues =
         [Reason::NoWorker, Reason::NoWorkerOfBuild, Reason::ActivityWorkerGone, Reason::Backlog];
     let of_store = ProblemKind::ALL.into_iter().flat_map(reasons_of);
@@ -41,7 +41,9 @@ pub(crate) fn reasons() -> Vec<String> {
     let of_server = of_server.into_iter().chain(problems::REASONS.map(str::to_owned));
     let of_server = of_server.chain(storage::problems::REASONS.map(str::to_owned));
     let mut known = BTreeSet::new();
-    let all = of_store.chain(of_queues.map(name)).chain([fault]).chain(of_server);
+    // No alert has it, but settings may still ignore it.
+    let retired = name(Reason::ScheduleExhausted);
+    let all = of_store.chain([retired]).chain(of_queues.map(name)).chain([fault]).chain(of_server);
     all.filter(|reason| known.insert(reason.clone())).collect()
 }
 
@@ -66,9 +68,7 @@ pub(super) fn reasons_of(kind: ProblemKind) -> Vec<String> {
         }
         ProblemKind::FailedFunctions => vec![name(Reason::FunctionFails)],
         ProblemKind::Schedules => {
-            [Reason::ScheduleMissedRuns, Reason::ScheduleActionFails, Reason::ScheduleExhausted]
-                .map(name)
-                .into()
+            [Reason::ScheduleMissedRuns, Reason::ScheduleActionFails].map(name).into()
         }
     }
 }
@@ -84,17 +84,18 @@ pub(super) fn of_problem(
     source: Source,
     now: Timestamp,
 ) -> Alert {
-    let Problem { query, task_queue, schedule_id, job_queue, function_id, .. } = problem;
+    let Problem { query, task_queue, job_queue, function_id, recurring, .. } = problem;
     let reason = name(problem.reason());
-    let page = match (schedule_id.as_str(), task_queue.as_str()) {
+    let page = match (recurring, task_queue.as_str()) {
+        (Some(key), _) => Vec::from_iter(key.page().into_iter().map(segment)).join("/"),
         _ if !job_queue.is_empty() => format!("job-queues/{}", segment(job_queue)),
         _ if !function_id.is_empty() => format!("functions/{}", segment(function_id)),
         _ if problem.reason() == Reason::FunctionFails => "functions".to_owned(),
-        ("", "") => format!("workflows?query={}", segment(query)),
-        ("", queue) => format!("task-queues/{}", segment(queue)),
-        (schedule, _) => format!("schedules/{}", segment(schedule)),
+        (None, "") => format!("workflows?query={}", segment(query)),
+        (None, queue) => format!("task-queues/{}", segment(queue)),
     };
     let id = match (source, problem.error.as_str()) {
+        _ if recurring.is_some() => fingerprint(&[FAILING, namespace, &page]),
         // The failed runs of a function are one alert, whatever their errors.
         (_, "") | (Source::Store(ProblemKind::FailedFunctions), _) => {
             id_by_form(&reason, namespace, &page)
@@ -119,6 +120,7 @@ pub(super) fn of_problem(
         },
         runbook: Some(Runbook::for_listed(problem).name().to_owned()),
         source,
+        is_inherited: false,
     }
 }
 
@@ -129,9 +131,17 @@ fn id_by_form(reason: &str, namespace: &str, page: &str) -> Option<String> {
     Some(fingerprint(&[reason, namespace, &page]))
 }
 
-/// The id that the cause of a stored alert has today, if an earlier version gave its error another form.
+/// The id that the cause of a stored alert has today, if an earlier version gave it another one.
 pub(super) fn later_id(alert: &Alert) -> Option<String> {
-    id_by_form(&alert.reason, alert.namespace.as_ref()?, &alert.page).filter(|id| *id != alert.id)
+    let namespace = alert.namespace.as_ref()?;
+    let id = match alert.is_recurring() {
+        true => {
+            let (_, page) = alert.page.strip_prefix("/namespaces/")?.split_once('/')?;
+            fingerprint(&[FAILING, namespace, page])
+        }
+        false => id_by_form(&alert.reason, namespace, &alert.page)?,
+    };
+    (id != alert.id).then_some(id)
 }
 
 /// The id of the alert that stands for the others of this namespace and reason.
@@ -142,12 +152,17 @@ pub(super) fn id_of_more(namespace: &str, reason: &str) -> String {
 /// One alert for several of the same namespace and reason. `are_all` says whether the search has found all of them.
 pub(super) fn more(alerts: &[Alert], are_all: bool) -> Option<Alert> {
     let first = alerts.first()?;
-    let (namespace, reason) = (first.namespace.as_ref()?, &first.reason);
+    let (namespace, reason) = (first.namespace.as_ref()?, first.lasting_reason());
     let (count, at_least) = (alerts.len(), if are_all { "" } else { "At least " });
-    let problems = if count == 1 { "problem has" } else { "problems have" };
+    let rest = match (first.is_recurring(), count) {
+        (true, 1) => "schedule is failing or overdue".to_owned(),
+        (true, _) => "schedules are failing or overdue".to_owned(),
+        (false, 1) => format!("problem has the reason {reason}"),
+        (false, _) => format!("problems have the reason {reason}"),
+    };
     Some(Alert {
         id: id_of_more(namespace, reason),
-        summary: format!("{at_least}{count} more {problems} the reason {reason}."),
+        summary: format!("{at_least}{count} more {rest}."),
         detail: shortened(&format!("For example: {}", first.summary)),
         detail_has_time: false,
         count: alerts.iter().map(|alert| alert.count).sum(),

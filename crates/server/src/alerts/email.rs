@@ -1,6 +1,5 @@
 //! Sends messages by e-mail, through the operator's SMTP server.
 
-use std::error::Error;
 use std::time::Duration;
 
 use lettre::message::header::{HeaderName, HeaderValue};
@@ -10,16 +9,17 @@ use lettre::transport::smtp::client::{CertificateStore, SmtpConnection, TlsParam
 use lettre::transport::smtp::extension::ClientId;
 use rustls::client::danger::ServerCertVerifier as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use trust::{Authorities, HostCheck, Verifier};
+use tls_trust::{Authorities, HostCheck, Verifier};
 
+use super::error::{DeliveryError, SmtpError};
 use super::message::Message;
 
 /// How long the SMTP server may take for each answer.
-const PATIENCE: Duration = Duration::from_secs(20);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How the connection to the SMTP server is protected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum SmtpSecurity {
+pub enum SmtpSecurity {
     /// Switch to TLS before anything else, and give up if the server cannot.
     Starttls,
     /// TLS from the first byte.
@@ -30,7 +30,7 @@ pub(crate) enum SmtpSecurity {
 
 /// An SMTP server, and the sender's address.
 #[derive(Clone)]
-pub(crate) struct Mailer {
+pub struct Mailer {
     server: (String, u16),
     security: SmtpSecurity,
     login: Option<Credentials>,
@@ -39,7 +39,7 @@ pub(crate) struct Mailer {
 
 impl Mailer {
     /// `login` is a user and a password. This does not connect.
-    pub(crate) fn new(
+    pub fn new(
         (host, port): (&str, u16),
         security: SmtpSecurity,
         login: Option<(&str, &str)>,
@@ -50,7 +50,7 @@ impl Mailer {
     }
 
     /// Blocks until the server has taken the mail.
-    fn deliver(&self, mail: &lettre::Message) -> Result<(), Box<dyn Error>> {
+    fn deliver(&self, mail: &lettre::Message) -> Result<(), SmtpError> {
         let mut connection = self.connect()?;
         if let Some(login) = &self.login {
             connection.auth(DEFAULT_MECHANISMS, login)?;
@@ -62,7 +62,7 @@ impl Mailer {
 
     /// The library takes no verifier of ours. So its handshake only proves that the server has the key of its certificate, and the
     /// certificate is checked afterwards. Until then, the server gets nothing but the greeting.
-    fn connect(&self) -> Result<SmtpConnection, Box<dyn Error>> {
+    fn connect(&self) -> Result<SmtpConnection, SmtpError> {
         let ((host, port), hello) = (&self.server, hello_name(self.from.email.domain()));
         let tls = TlsParameters::builder(host.clone())
             .certificate_store(CertificateStore::None)
@@ -70,8 +70,13 @@ impl Mailer {
             .dangerous_accept_invalid_hostnames(true)
             .build()?;
         let at_once = (self.security == SmtpSecurity::Tls).then_some(&tls);
-        let mut connection =
-            SmtpConnection::connect((host.as_str(), *port), Some(PATIENCE), &hello, at_once, None)?;
+        let mut connection = SmtpConnection::connect(
+            (host.as_str(), *port),
+            Some(ANSWER_TIMEOUT),
+            &hello,
+            at_once,
+            None,
+        )?;
         if self.security == SmtpSecurity::Starttls {
             connection.starttls(&tls, &hello)?;
         }
@@ -81,7 +86,7 @@ impl Mailer {
         Ok(connection)
     }
 
-    pub(super) async fn send(&self, to: &Mailbox, message: &Message) -> Result<(), String> {
+    pub(super) async fn send(&self, to: &Mailbox, message: &Message) -> Result<(), DeliveryError> {
         // It keeps out-of-office replies away.
         let automatic = HeaderName::new_from_ascii_str("Auto-Submitted");
         let mail = lettre::Message::builder()
@@ -90,19 +95,17 @@ impl Mailer {
             .subject(message.subject())
             .message_id(Some(format!("<{}@{}>", message.id, self.from.email.domain())))
             .raw_header(HeaderValue::new(automatic, "auto-generated".to_owned()))
-            .singlepart(SinglePart::plain(message.text()))
-            .map_err(|error| error.to_string())?;
+            .singlepart(SinglePart::plain(message.text()))?;
         let mailer = self.clone();
-        let send = move || mailer.deliver(&mail).map_err(|error| error.to_string());
         // The caller waits for the end, so each recipient holds at most one thread.
-        tokio::task::spawn_blocking(send).await.map_err(|error| error.to_string())?
+        Ok(tokio::task::spawn_blocking(move || mailer.deliver(&mail)).await??)
     }
 }
 
 /// Reads the trusted certificates for each message, because they may have changed.
-fn check_server(host: &str, chain: Vec<Vec<u8>>) -> Result<(), Box<dyn Error>> {
-    let trusted =
-        trust::system_certificates().map_err(|why| format!("no trusted certificates: {why}"))?;
+fn check_server(host: &str, chain: Vec<Vec<u8>>) -> Result<(), SmtpError> {
+    let trusted = tls_trust::system_certificates()
+        .map_err(|why| format!("no trusted certificates: {why}"))?;
     let verifier = Verifier::SignedBy(Authorities::new(trusted), HostCheck::AsCurl);
     let chain = Vec::from_iter(chain.into_iter().map(CertificateDer::from));
     let (own, intermediates) = chain.split_first().ok_or("the server has no certificate")?;

@@ -96,7 +96,7 @@ impl AlertLeader {
     }
 }
 
-/// Waits until it is this node's turn, or until it no longer is. No change announces the end of a lease, so it also looks after
+/// Waits until it is this node's turn, or until it no longer is. No change announces the end of a lease, so it also checks after
 /// each `interval`.
 pub(super) async fn until_turn_is(wanted: bool, peers: &Peers, interval: Duration) {
     let mut changes = peers.changes();

@@ -3,7 +3,7 @@
 //! [`search`] collects facts, [`conditions`] says which of them are alerts, [`tracker`] decides who hears what and when,
 //! [`message`] writes it, and a [`receiver`] gets it. Only the first and the last do I/O. The loops in this file never
 //! wait for each other, so a store or a receiver that hangs delays nothing else. In a cluster, [`leader`] says which node
-//! runs them.
+//! runs them. [`ping`] tells outside monitors that the server lives.
 //!
 //! May use `api`, `node`, and the links of `ui`.
 
@@ -11,8 +11,10 @@ mod alert;
 mod body;
 mod conditions;
 mod email;
+mod error;
 mod leader;
 mod message;
+mod ping;
 mod receiver;
 mod search;
 mod tracker;
@@ -24,29 +26,32 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::Frontend;
-use base::clock::{Clock as _, SystemClock};
 use base::sync::{Mutex, lock};
-use futures_util::future::join_all;
+use clock::{Clock as _, SystemClock};
+use futures_util::future::{join, join_all};
+pub use lettre::message::Mailbox;
 use store::StoreError;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
-pub(crate) use self::conditions::reasons;
-pub(crate) use self::email::{Mailer, SmtpSecurity};
+pub use self::conditions::reasons;
+pub use self::email::{Mailer, SmtpSecurity};
+pub use self::error::{DeliveryError, SetupError};
 pub(crate) use self::leader::{AlertLeader, AskReport, AskWritten, Written};
 use self::leader::{WritesElsewhere, until_turn_is};
 use self::message::Message;
-pub(crate) use self::receiver::Receiver;
-pub(crate) use self::search::Thresholds;
+pub use self::ping::Monitor;
+pub use self::receiver::Receiver;
+pub use self::search::Thresholds;
 use self::search::{InNamespaces, InServer};
-pub(crate) use self::tracker::Timing;
+pub use self::tracker::Timing;
 use self::tracker::{News, Tracker};
 
 /// The note in the store that has the tracker.
 const NOTE: &str = "alerts";
 /// How long the start waits for that note.
-const READ_PATIENCE: Duration = Duration::from_secs(5);
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a node that no longer leads waits for its deliveries, and then for its note.
 const FINISH_TIME: Duration = Duration::from_secs(1);
 /// The pause after a failed delivery or write: the first one, and the longest.
@@ -55,28 +60,43 @@ const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_se
 const PAUSE_PER_SEARCH: u32 = 100;
 
 /// Who gets alerts, and when. The command line makes it.
-pub struct AlertOptions {
-    pub(crate) receivers: Vec<Receiver>,
-    pub(crate) timing: Timing,
-    pub(crate) thresholds: Thresholds,
-    /// Reasons that are not reported.
-    pub(crate) ignored: Vec<String>,
-    /// Where links lead, without a slash at the end.
-    pub(crate) ui_url: Option<String>,
+// Programs that embed a server see this type, so its content is private.
+pub struct AlertOptions(pub(crate) AlertSettings);
+
+impl From<AlertSettings> for AlertOptions {
+    fn from(settings: AlertSettings) -> Self {
+        Self(settings)
+    }
 }
 
-impl AlertOptions {
-    /// Sends a test alert to each receiver, once. Returns how it went for each.
-    pub(crate) async fn send_test(&self) -> Vec<(&Receiver, Result<(), String>)> {
+/// The content of [`AlertOptions`].
+pub struct AlertSettings {
+    pub receivers: Vec<Receiver>,
+    pub monitors: Vec<Monitor>,
+    pub timing: Timing,
+    pub thresholds: Thresholds,
+    /// Reasons that are not reported.
+    pub ignored: Vec<String>,
+    /// Where links lead, without a slash at the end.
+    pub ui_url: Option<String>,
+}
+
+impl AlertSettings {
+    /// Sends a test alert to each receiver and a ping to each monitor, once. Returns the name of each, and how it went.
+    pub async fn send_test(&self) -> Vec<(String, Result<(), DeliveryError>)> {
         let time = SystemClock::default().now();
         let news = News { fired: vec![conditions::test(time)], firing_count: 1, ..News::default() };
         let message = &Message { id: Uuid::new_v4(), time, news, ui_url: self.ui_url.clone() };
-        join_all(self.receivers.iter().map(|to| async move { (to, to.send(message).await) })).await
+        let alerts =
+            self.receivers.iter().map(|to| async move { (to.to_string(), to.send(message).await) });
+        let pings = self.monitors.iter().map(|to| async move { (to.to_string(), to.ping().await) });
+        let (alerts, pings) = join(join_all(alerts), join_all(pings)).await;
+        alerts.into_iter().chain(pings).collect()
     }
 }
 
 /// Reports problems until the server stops. In a cluster, it only does so while this node is the leader.
-pub(crate) async fn run(frontend: Arc<Frontend>, options: Arc<AlertOptions>, leader: AlertLeader) {
+pub(crate) async fn run(frontend: Arc<Frontend>, options: Arc<AlertSettings>, leader: AlertLeader) {
     let (mut in_server, interval) = (InServer::default(), options.timing.interval());
     let take_turns = async {
         let Some(peers) = frontend.node.peers.as_deref() else {
@@ -105,7 +125,8 @@ pub(crate) async fn run(frontend: Arc<Frontend>, options: Arc<AlertOptions>, lea
     let mut stopping = frontend.stopping.clone();
     tokio::select! {
         _ = stopping.wait_for(|stopping| *stopping) => {}
-        () = take_turns => {}
+        () = take_turns, if !options.receivers.is_empty() => {}
+        () = ping::ping_all(&frontend, &options.monitors), if !options.monitors.is_empty() => {}
     }
 }
 
@@ -113,7 +134,7 @@ pub(crate) async fn run(frontend: Arc<Frontend>, options: Arc<AlertOptions>, lea
 async fn send_until(
     end: impl Future<Output = ()>,
     frontend: &Arc<Frontend>,
-    options: &AlertOptions,
+    options: &AlertSettings,
     in_server: &mut InServer,
 ) {
     let mut tracker = read_tracker(frontend).await;
@@ -144,7 +165,7 @@ async fn send_until(
 
 /// Without the note, receivers hear of open problems once more. That is better than no alerts.
 async fn read_tracker(frontend: &Frontend) -> Tracker {
-    let read = match timeout(READ_PATIENCE, frontend.node.store.meta_get(NOTE)).await {
+    let read = match timeout(READ_TIMEOUT, frontend.node.store.meta_get(NOTE)).await {
         Ok(Ok(None)) => return Tracker::default(),
         Ok(Ok(Some(note))) => serde_json::from_slice(&note).map_err(|error| error.to_string()),
         Ok(Err(error)) => Err(error.to_string()),
@@ -158,7 +179,7 @@ async fn read_tracker(frontend: &Frontend) -> Tracker {
 
 struct Alerts<'a> {
     frontend: &'a Arc<Frontend>,
-    options: &'a AlertOptions,
+    options: &'a AlertSettings,
     tracker: Mutex<Tracker>,
     in_namespaces: Mutex<Arc<InNamespaces>>,
     must_store: Notify,
@@ -166,7 +187,7 @@ struct Alerts<'a> {
 
 impl Alerts<'_> {
     async fn search_namespaces(&self) {
-        let AlertOptions { timing, thresholds, ref ignored, .. } = *self.options;
+        let AlertSettings { timing, thresholds, ref ignored, .. } = *self.options;
         let (node, mut elsewhere) = (&self.frontend.node, WritesElsewhere::default());
         loop {
             if let Some(peers) = &node.peers {
@@ -185,7 +206,7 @@ impl Alerts<'_> {
 
     /// `observed` tells the deliveries that there may be news. They end when it is dropped.
     async fn observe(&self, in_server: &mut InServer, observed: watch::Sender<()>) {
-        let AlertOptions { timing, thresholds, ref ignored, .. } = *self.options;
+        let AlertSettings { timing, thresholds, ref ignored, .. } = *self.options;
         loop {
             let mut found = in_server.search(self.frontend, thresholds, timing.window()).await;
             if let Some(peers) = &self.frontend.node.peers {
@@ -232,6 +253,7 @@ impl Alerts<'_> {
                     pause = BACKOFF.0;
                 }
                 Err(error) => {
+                    let error = error.to_string();
                     tracing::warn!(%receiver, error, ?pause, "an alert is not delivered yet");
                     failed = Some(message);
                     sleep(pause).await;

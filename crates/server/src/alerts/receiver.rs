@@ -6,10 +6,11 @@ use lettre::message::Mailbox;
 
 use super::alert::fingerprint;
 use super::email::Mailer;
+use super::error::{DeliveryError, SetupError};
 use super::message::Message;
 use super::webhook::{Webhook, signing_key};
 
-pub(crate) struct Receiver {
+pub struct Receiver {
     /// For the log. It has no part of a webhook's URL, which is a secret.
     name: String,
     /// Identifies the receiver in the store.
@@ -24,25 +25,24 @@ enum Way {
 
 impl Receiver {
     /// `number` counts the webhooks from 1.
-    ///
-    /// # Errors
-    /// One line that names the flag.
-    pub(crate) fn webhook(number: usize, url: &str, secret: Option<&str>) -> Result<Self, String> {
-        let key = secret.map(signing_key).transpose();
-        let key = key.map_err(|error| format!("--alert-webhook-secret: {error}"))?;
-        let webhook = Webhook::new(url, key)
-            .map_err(|error| format!("--alert-webhook number {number} {error}"))?;
+    pub fn webhook(number: usize, url: &str, secret: Option<&str>) -> Result<Self, SetupError> {
+        let key = secret.map(signing_key).transpose()?;
+        let webhook = Webhook::new(url, key).map_err(|rule| SetupError::Url {
+            flag: "--alert-webhook",
+            number,
+            rule,
+        })?;
         let way = Way::Webhook(Box::new(webhook));
         Ok(Self { name: format!("webhook {number}"), key: fingerprint(&[url]), way })
     }
 
-    pub(crate) fn email(mailer: Mailer, to: Mailbox) -> Self {
+    pub fn email(mailer: Mailer, to: Mailbox) -> Self {
         let name = to.email.to_string();
         Self { key: fingerprint(&[&name]), name, way: Way::Email(Box::new((mailer, to))) }
     }
 
     /// Tries once.
-    pub(super) async fn send(&self, message: &Message) -> Result<(), String> {
+    pub(super) async fn send(&self, message: &Message) -> Result<(), DeliveryError> {
         match &self.way {
             Way::Webhook(webhook) => webhook.send(message).await,
             Way::Email(email) => email.0.send(&email.1, message).await,

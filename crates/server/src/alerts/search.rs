@@ -1,4 +1,5 @@
-//! Looks for causes. It asks the store only about namespaces with a write since the last time, so an idle server stays idle.
+//! Looks for causes. It asks the store only about namespaces with a write since the last time, or with a deadline that has
+//! come, so an idle server stays idle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,9 +17,8 @@ use super::alert::{Alert, Source};
 use super::conditions;
 use super::conditions::RecentCalls;
 
-/// How many groups of workflows of each kind, schedules and task queues the search examines in a namespace.
+/// How many groups of workflows of each kind, and how many task queues the search examines in a namespace.
 const GROUPS_MAX: usize = 100;
-const SCHEDULES_MAX: usize = 1000;
 const QUEUES_MAX: usize = 1000;
 /// Some problems in the store end without a write: a failure is new for a day.
 const STORED_FRESH_FOR: Duration = Duration::from_secs(15 * 60);
@@ -29,7 +29,7 @@ const DISK_FREE_MIN: u64 = 16 << 20;
 
 /// The limits that the operator sets.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Thresholds {
+pub struct Thresholds {
     /// How long the oldest task of a queue may wait.
     pub backlog_age: Duration,
     /// How much of the disk must be free.
@@ -54,8 +54,6 @@ struct InNamespace {
     stored_at: Option<Timestamp>,
     /// When it must be searched again, although nothing is written.
     changes_at: Option<Timestamp>,
-    /// The schedules that had a problem. The next search examines them even if they are no longer among the first ones.
-    schedules: BTreeSet<String>,
 }
 
 #[derive(Clone, Default)]
@@ -66,8 +64,10 @@ struct Findings {
 }
 
 impl Findings {
-    fn ids(&self) -> BTreeSet<&str> {
-        self.alerts.iter().map(|alert| alert.id.as_str()).collect()
+    /// Whether the cause is gone if it is not reported. It is not if it now has another reason, which the operator may ignore.
+    fn cover(&self, alert: &Alert) -> bool {
+        self.is_complete
+            && !self.alerts.iter().any(|it| it.id == alert.id && it.reason != alert.reason)
     }
 }
 
@@ -84,7 +84,7 @@ impl InNamespaces {
         let Some(found) = &self.found else { return false };
         // The problems of a deleted namespace are gone with it.
         found.get(namespace.as_str()).is_none_or(|found| match alert.source {
-            Source::Store(kind) => found.stored.get(&kind).is_some_and(|it| it.is_complete),
+            Source::Store(kind) => found.stored.get(&kind).is_some_and(|it| it.cover(alert)),
             Source::Queues | Source::Server | Source::Disk => found.queues.is_complete,
         })
     }
@@ -103,10 +103,8 @@ impl InNamespaces {
             let last = self.found.as_ref().and_then(|last| last.get(&namespace.name));
             let mut its = last.filter(|it| it.id == namespace.id).cloned().unwrap_or_default();
             let queues = in_queues(frontend, namespace, thresholds.backlog_age, now).await;
-            // A schedule can be stuck behind a workflow that has no worker.
-            let workers_changed = queues.ids() != its.queues.ids();
             (its.id, its.queues) = (namespace.id, queues);
-            if workers_changed || written.contains(&namespace.id) || !its.is_fresh(now) {
+            if written.contains(&namespace.id) || !its.is_fresh(now) {
                 its.search_store(frontend, namespace, ignored, now).await;
             }
             found.insert(namespace.name.clone(), its);
@@ -139,16 +137,10 @@ impl InNamespace {
                 self.stored.insert(kind, Findings { alerts: Vec::new(), is_complete: true });
                 continue;
             }
-            let max = if kind == ProblemKind::Schedules { SCHEDULES_MAX } else { GROUPS_MAX };
-            match kind.search(frontend, namespace, max, &self.schedules).await {
+            match kind.search(frontend, namespace, GROUPS_MAX).await {
                 Ok(problems) => {
                     let (listed, is_complete) = (problems.listed, problems.is_complete);
                     self.changes_at = self.changes_at.into_iter().chain(problems.changes_at).min();
-                    if kind == ProblemKind::Schedules {
-                        self.schedules.retain(|_| !is_complete);
-                        self.schedules
-                            .extend(listed.iter().map(|it| it.problem.schedule_id.clone()));
-                    }
                     // Limits and pauses work as designed.
                     let listed = listed.into_iter().filter(|it| it.problem.level() != Level::Info);
                     let alerts = listed.map(|it| Alert {
@@ -176,13 +168,13 @@ impl InNamespace {
 
 /// Task queues without a worker, and those whose workers do not keep up. All of this is in memory.
 async fn in_queues(
-    frontend: &Frontend,
+    frontend: &Arc<Frontend>,
     namespace: &Namespace,
     age_max: Duration,
     now: Timestamp,
 ) -> Findings {
     let survey = frontend.node.survey();
-    let (mut problems, _) = unserved_problems(&frontend.node, &survey, namespace.id, now).await;
+    let (mut problems, _) = unserved_problems(frontend, &survey, namespace.id, now).await;
     // A job that keeps a workflow waiting has the alert of its queue.
     problems.retain(|problem| problem.job_queue.is_empty());
     let alert = |problem| conditions::of_problem(&namespace.name, problem, Source::Queues, now);
@@ -347,8 +339,8 @@ mod tests {
         found.search_again(&env.frontend, THRESHOLDS, &["Failed".to_owned()]).await;
         assert_eq!(
             store.searches.load(SeqCst),
-            7,
-            "stuck, timed out, schedules, job queues, apps, and stuck and failed functions, in `default`"
+            11,
+            "stuck, two for timed out, job queues, apps, stuck and failed functions, and four for recurring work, in `default`"
         );
     }
 
@@ -367,21 +359,6 @@ mod tests {
         assert_eq!(searched(&found), [true, true, false, true, true, true, true]);
         *lock(&store.uncountable) = None;
         assert_eq!(searched(&found.search_again(&env.frontend, THRESHOLDS, &[]).await), [true; 7]);
-    }
-
-    #[tokio::test]
-    async fn the_problem_of_a_schedule_is_gone_only_if_the_store_says_so() {
-        let store = Arc::new(FaultyStore::default());
-        let (env, _) = env_without_drivers(store.clone()).await;
-        let entry = env.frontend.namespaces.by_name("default").unwrap();
-        let mut found =
-            InNamespace { schedules: ["nightly".to_owned()].into(), ..InNamespace::default() };
-        for is_unreadable in [true, false] {
-            store.unreadable.store(is_unreadable, SeqCst);
-            found.search_store(&env.frontend, &entry.namespace, &[], Timestamp(0)).await;
-            assert_eq!(found.stored[&ProblemKind::Schedules].is_complete, !is_unreadable);
-            assert_eq!(found.schedules.contains("nightly"), is_unreadable);
-        }
     }
 
     #[tokio::test]

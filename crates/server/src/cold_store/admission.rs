@@ -12,7 +12,7 @@ use store::{Member, StoreError};
 use super::COLD_STORE;
 
 /// What to do about cold runs without a cold store.
-pub(crate) const REMEDY: &str = "give --cold-store with the URL that the server had before; to do without it, start with it once \
+pub const REMEDY: &str = "give --cold-store with the URL that the server had before; to do without it, start with it once \
     and run `steadfast cold recall`";
 
 /// Why a server cannot use a store.
@@ -35,7 +35,7 @@ pub(super) async fn admit_without_cold_store(registries: &Registries) -> Result<
             return Ok(());
         }
         store.close().await?;
-        let text = "this store has had a cold store, but shows no catalogue of packs; a wrapper must forward Store::packs";
+        let text = "this store has had a cold store, but shows no pack index; a wrapper must forward Store::packs";
         return Err(NotAdmitted::Refused(text.to_owned()));
     };
     if peers.is_some() {
@@ -71,7 +71,7 @@ async fn give_up_uploads(packs: &dyn Packs) -> Result<(), StoreError> {
         let Some(last) = page.last() else { return Ok(()) };
         query.after = Some(last.id);
         for pack in page {
-            let (revision, since) = (pack.revision + 1, base::clock::wall_time().0);
+            let (revision, since) = (pack.revision + 1, clock::wall_time().0);
             packs.put(Pack { revision, state: PackState::Retired, since, ..pack }).await?;
         }
     }
@@ -87,7 +87,7 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::server::{Options, Server};
+    use crate::{Options, Server};
 
     async fn store_with(state: PackState) -> (Arc<dyn Store>, Arc<dyn Packs>, Pack) {
         let store = Arc::new(MemoryStore::new());

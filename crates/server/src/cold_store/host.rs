@@ -1,4 +1,4 @@
-//! Answers what the mover and the keeper ask of their node.
+//! Answers what the mover and the garbage collector ask of their node.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //!
 //! - [`admission`]: keeps a server without a cold store away from cold runs.
 //! - [`agreement`]: keeps runs in the database while a member of the cluster could not read them.
-//! - [`host`]: what the mover and the keeper ask of their node.
+//! - [`host`]: what the mover and the garbage collector ask of their node.
 //!
 //! May use `api`, `node` and `cold`.
 
@@ -19,16 +19,17 @@ use node::Node;
 use node::peers::Peers;
 use node::registry::Registries;
 use node::registry::namespaces::{Entry, Namespaces, SYSTEM_ID};
-use prose::duration::rounded;
 use store::Store;
+use text::duration::rounded;
 
+pub(crate) use self::admission::NotAdmitted;
+pub use self::admission::REMEDY;
 use self::admission::admit_without_cold_store;
-pub(crate) use self::admission::{NotAdmitted, REMEDY};
 pub(crate) use self::agreement::Stores;
 use self::host::NodeHost;
 
 /// One of the settings in a node's contact. Only a node with a cold store has it.
-pub(crate) const COLD_STORE: &str = "--cold-store";
+pub const COLD_STORE: &str = "--cold-store";
 
 /// Moves the histories of closed runs into object storage. All nodes of a cluster need the same buckets.
 #[derive(Debug, Clone)]
@@ -67,7 +68,7 @@ pub(crate) async fn open(
         return Ok((registries, None));
     };
     if store.packs().is_none() {
-        let text = "this kind of store has no catalogue of packs, so it cannot have a cold store; a wrapper must forward Store::packs";
+        let text = "this kind of store has no pack index, so it cannot have a cold store; a wrapper must forward Store::packs";
         return Err(NotAdmitted::Refused(text.to_owned()));
     }
     let tiered = Arc::new(Tiered::new(store, Reader::new(buckets)));
@@ -93,7 +94,7 @@ impl Wrapped {
 }
 
 /// The folder of a `file://` bucket.
-pub(crate) fn folder_of(bucket: &Bucket) -> Option<PathBuf> {
+pub fn folder_of(bucket: &Bucket) -> Option<PathBuf> {
     bucket.url().parse::<BucketUrl>().ok()?.folder().map(ToOwned::to_owned)
 }
 

@@ -50,7 +50,7 @@ impl Setting for Duration {
         let of_text = || {
             let text = value.as_str()?;
             let nanos = duration::parse(text).and_then(|nanos| u64::try_from(nanos).ok());
-            let span = nanos.map(Self::from_nanos).or_else(|| prose::typed::span(text).ok())?;
+            let span = nanos.map(Self::from_nanos).or_else(|| text::typed::span(text).ok())?;
             i64::try_from(span.as_nanos()).is_ok().then_some(span)
         };
         let seconds = value.as_f64().or_else(|| value.as_str()?.parse().ok());

@@ -1,4 +1,4 @@
-//! The catalogue of packs, cuts and recalls.
+//! The pack index, cuts and recalls.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::{Execution, Listing, MemoryStore, Tables};
 use crate::error::StoreError;
 use crate::model::ExecutionKey;
-use crate::packs::change::{Extent, Made, PackChange, PackWriter, admitted, no_catalogue};
+use crate::packs::change::{Extent, Made, PackChange, PackWriter, admitted, no_pack_index};
 use crate::packs::{
     ClosedQuery, ClosedRun, Cut, Pack, PackQuery, PackTotal, Packs, Pointer, Recall,
 };
@@ -187,7 +187,7 @@ impl Tables {
         match change {
             PackChange::Prepare => _ = self.packs.get_or_insert_default(),
             PackChange::Put { pack, cuts } => {
-                let packs = self.packs.as_mut().ok_or_else(no_catalogue)?;
+                let packs = self.packs.as_mut().ok_or_else(no_pack_index)?;
                 if packs.get(&pack.id).map_or(0, |stored| stored.revision) + 1 != pack.revision {
                     return Ok(None);
                 }
@@ -198,7 +198,7 @@ impl Tables {
                 }
             }
             PackChange::Remove { id, revision } => {
-                let packs = self.packs.as_mut().ok_or_else(no_catalogue)?;
+                let packs = self.packs.as_mut().ok_or_else(no_pack_index)?;
                 if packs.get(id).is_none_or(|stored| stored.revision != *revision) {
                     return Ok(None);
                 }

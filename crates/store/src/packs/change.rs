@@ -86,8 +86,8 @@ pub(crate) fn admitted<'a, T>(all: &'a [T], made: &[bool]) -> Vec<&'a T> {
     all.iter().zip(made).filter(|(_, is_made)| **is_made).map(|(one, _)| one).collect()
 }
 
-pub(crate) fn no_catalogue() -> StoreError {
-    StoreError::unavailable("it has no catalogue of packs yet")
+pub(crate) fn no_pack_index() -> StoreError {
+    StoreError::unavailable("it has no pack index yet")
 }
 
 /// Hands changes to the writer of a store.

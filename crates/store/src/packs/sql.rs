@@ -1,4 +1,4 @@
-//! The queries of the catalogue that both SQL stores use. Their texts contain only numbers and ids.
+//! The queries of the pack index that both SQL stores use. Their texts contain only numbers and ids.
 
 use std::ops::Range;
 

@@ -5,6 +5,7 @@
 
 mod connect;
 mod environment;
+mod error;
 mod hosts;
 mod parameters;
 mod password;
@@ -26,13 +27,14 @@ use tokio_postgres::{Client, Config, Socket};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use self::environment::Variables;
+use self::error::AddressError;
 use self::parameters::Parameters;
 use self::password::PasswordFiles;
 use self::tls::TlsSettings;
 
 const SCHEMA: &str = "steadfast";
 /// A restart of the database usually takes less.
-const PATIENCE: Duration = Duration::from_secs(5);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(5);
 const POOL_SIZE: usize = 9;
 const POOL_SIZE_MAX: usize = 1000;
 const POOL_IDLE: Duration = Duration::from_secs(5);
@@ -48,7 +50,8 @@ pub struct PostgresAddress {
     warnings: Vec<String>,
     pub(super) schema: String,
     /// How long the writer tries again before it reports a failure. Until then, callers only notice a slow commit.
-    pub(super) patience: Duration,
+    /// The URL calls it `patience`.
+    pub(super) retry_timeout: Duration,
     /// The most connections of a node, with that of the writer.
     pub(super) pool_size: usize,
     /// After this time without a use, a connection for reads is closed.
@@ -74,9 +77,14 @@ impl PostgresAddress {
     /// In words that have no password.
     pub fn with_environment(text: &str) -> Result<Self, String> {
         Self::read(text, &|name| std::env::var(name).ok(), std::env::home_dir())
+            .map_err(|error| error.to_string())
     }
 
-    fn read(text: &str, variables: Variables<'_>, home: Option<PathBuf>) -> Result<Self, String> {
+    fn read(
+        text: &str,
+        variables: Variables<'_>,
+        home: Option<PathBuf>,
+    ) -> Result<Self, AddressError> {
         let mut given = syntax::parse(text)?;
         given.home = home;
         environment::complete(&mut given, variables)?;
@@ -89,7 +97,7 @@ impl PostgresAddress {
             tls: Arc::new(tls),
             passwords: Arc::new(PasswordFiles::new(&given)),
             schema: schema(&given)?,
-            patience: seconds("patience")?.unwrap_or(PATIENCE),
+            retry_timeout: seconds("patience")?.unwrap_or(RETRY_TIMEOUT),
             pool_size: pool_size(&given)?,
             pool_idle: seconds("pool_idle")?.unwrap_or(POOL_IDLE),
             is_pooled: is_pooled(&given)?,
@@ -145,28 +153,28 @@ impl FromStr for PostgresAddress {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        Self::read(text, &|_| None, None)
+        Self::read(text, &|_| None, None).map_err(|error| error.to_string())
     }
 }
 
 /// The schema is part of the text of statements.
-fn schema(given: &Parameters) -> Result<String, String> {
+fn schema(given: &Parameters) -> Result<String, AddressError> {
     let name = given.bytes("schema").unwrap_or(SCHEMA.as_bytes());
     let is_plain = |byte: &u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_');
     if !(1..=63).contains(&name.len()) || !name.iter().all(is_plain) {
-        return Err("the schema must have 1 to 63 of the characters a-z, 0-9 and _".to_owned());
+        return Err(AddressError::InvalidSchema);
     }
     Ok(String::from_utf8_lossy(name).into_owned())
 }
 
-fn pool_size(given: &Parameters) -> Result<usize, String> {
+fn pool_size(given: &Parameters) -> Result<usize, AddressError> {
     match given.number("pool_size")?.unwrap_or(POOL_SIZE) {
         size @ 1..=POOL_SIZE_MAX => Ok(size),
-        _ => Err(format!("{} is a number from 1 to {POOL_SIZE_MAX}", given.origin("pool_size"))),
+        _ => Err(AddressError::PoolSize { origin: given.origin("pool_size").into() }),
     }
 }
 
-fn is_pooled(given: &Parameters) -> Result<Option<bool>, String> {
+fn is_pooled(given: &Parameters) -> Result<Option<bool>, AddressError> {
     let mode = given.choice("pool_mode", &["transaction", "session"])?;
     let is_pgbouncer = given.switch("pgbouncer")?.filter(|is_on| *is_on);
     Ok(is_pgbouncer.or(mode.map(|mode| mode == "transaction")))

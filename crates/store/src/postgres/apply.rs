@@ -30,7 +30,7 @@ pub(super) struct Others<'a> {
     pub(super) revision: Option<u64>,
     /// With the time that each gets.
     pub(super) audit: Vec<(i64, &'a AuditEntry)>,
-    /// Deletes at most so many entries of the audit log before this time.
+    /// Deletes at most this many entries of the audit log before this time.
     pub(super) audit_trim: Option<(u32, i64)>,
 }
 

@@ -12,7 +12,7 @@ use super::statement::Parameters;
 use crate::sql::{OPEN, attribute_id, behind_prefix, operator, run_id};
 use filter::{Column, Comparison, Filter, Kind, Value, phrase, words};
 
-/// The planner may turn so many conditions on attributes into joins. Its time grows quickly with their number.
+/// The planner may turn this many conditions on attributes into joins. Its time grows quickly with their number.
 const JOINS_MAX: usize = 4;
 
 /// A query in one namespace.

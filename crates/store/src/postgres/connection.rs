@@ -27,7 +27,7 @@ use super::statement::Bound;
 
 /// The writer has one statement for each combination of parts. A few dozen occur.
 const PREPARED_MAX: usize = 256;
-/// Statements are prepared again after so many uses of a connection. A plan that was made for a small table must not stay
+/// Statements are prepared again after this many uses of a connection. A plan that was made for a small table must not stay
 /// while the table grows.
 const PLANS_LAST: u32 = 4096;
 /// A backend that hangs, or a proxy in front of a dead host, keeps its connection alive.

@@ -31,7 +31,7 @@ pub(super) async fn testify(
     connection: &mut Connection,
     testimony: Testimony<'_>,
 ) -> Result<Continuity, Failure> {
-    let look = format!(
+    let query = format!(
         "SELECT ARRAY(SELECT id FROM nodes), (extract(epoch FROM clock_timestamp()) * 1e9)::bigint, {}",
         columns()
     );
@@ -39,7 +39,7 @@ pub(super) async fn testify(
         own_notes::write(CONTINUITY) + " WHERE meta.value = convert_to($2, 'UTF8') RETURNING 1";
     // Other nodes testify at the same time.
     loop {
-        let row = connection.query_one(&look).await?;
+        let row = connection.query_one(&query).await?;
         let (stored, incarnation) = read(&row)?;
         let found = Found { incarnation, members: row.try_get(0)?, now: row.try_get(1)? };
         let next = stored.after(found, testimony);

@@ -21,7 +21,7 @@ use crate::dump::{Dumped, Part, Sink, Stop, TABLES};
 use crate::membership::View;
 use crate::model::{NewRecord, Snapshot};
 
-/// A page has at most so many rows, and ends with the row that passes so many bytes.
+/// A page has at most this many rows, and ends with the row that passes this many bytes.
 const PAGE_ROWS: usize = 1024;
 const PAGE_BYTES: usize = 4 << 20;
 /// How long a dump waits for the end of its transaction.

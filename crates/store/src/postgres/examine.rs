@@ -121,7 +121,7 @@ impl PostgresStore {
     /// # Errors
     /// Why the database cannot be used.
     pub async fn pack_totals(address: &PostgresAddress) -> Result<Vec<PackTotal>, PostgresError> {
-        of_catalogue(address, packs::totals()).await
+        of_pack_index(address, packs::totals()).await
     }
 
     /// As [`Packs::list`](crate::packs::Packs::list), without joining the cluster.
@@ -132,12 +132,12 @@ impl PostgresStore {
         address: &PostgresAddress,
         query: &PackQuery,
     ) -> Result<Vec<Pack>, PostgresError> {
-        of_catalogue(address, packs::list(query)).await
+        of_pack_index(address, packs::list(query)).await
     }
 }
 
 /// It also reads a standby on which nodes would wait.
-async fn of_catalogue<T>(
+async fn of_pack_index<T>(
     address: &PostgresAddress,
     read: Read<Vec<T>>,
 ) -> Result<Vec<T>, PostgresError> {

@@ -39,6 +39,7 @@ mod withheld;
 mod writer;
 
 use std::ops::Range;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -77,6 +78,10 @@ use crate::usage::{Size, Usage};
 use crate::{BoxFuture, Store, StoreFuture, ready};
 use filter::{Column, Filter, OrderBy, Value};
 
+/// An `async fn` is compiled again in each crate that awaits it, with all that it awaits itself. So the large steps of the public
+/// ones return this.
+type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
 /// The store in a schema of a PostgreSQL database. Each store that is open on it is a member of one cluster.
 pub struct PostgresStore {
     writer: UnboundedSender<Request>,
@@ -104,42 +109,44 @@ impl PostgresStore {
         })
     }
 
-    async fn join(
-        address: &PostgresAddress,
-        joining: &Joining,
+    fn join<'a>(
+        address: &'a PostgresAddress,
+        joining: &'a Joining,
         admission: Admission,
-    ) -> Result<Self, NotJoined> {
-        let (mut connection, durability) = open::connect(address).await?;
-        let standbys = standbys::StandbysQuery::choose(&mut connection).await?;
-        let is_new = open::prepare(&mut connection, &address.schema).await?;
-        if let Some(cluster) = &joining.cluster {
-            open::check_cluster(&mut connection, cluster).await?;
-        }
-        let node = Node::join(address, connection, joining, admission).await?;
-        let status = Arc::clone(&node.status);
-        let counters = Arc::<Counters>::default();
-        let writer = Writer::new(node, Arc::clone(&counters)).await;
-        let writer = writer.map_err(|error| PostgresError::Refused(error.to_string()))?;
-        let (sender, queue) = unbounded_channel();
-        tokio::spawn(writer.run(queue));
-        let [points, lists] =
-            [Purpose::Point, Purpose::List].map(|it| Pool::new(address, it, &status.generation));
-        Ok(Self {
-            packs: Arc::new(PostgresPacks::new(
-                address,
-                [&points, &lists],
-                pack_writer(&sender, &counters),
-            )),
-            writer: sender,
-            points,
-            lists,
-            standbys,
-            counters,
-            status,
-            durability,
-            is_new,
-            location: address.to_string(),
-            host_names: address.hosts().map(|(host, _)| address.host_name(host)).collect(),
+    ) -> Boxed<'a, Result<Self, NotJoined>> {
+        Box::pin(async move {
+            let (mut connection, durability) = open::connect(address).await?;
+            let standbys = standbys::StandbysQuery::choose(&mut connection).await?;
+            let is_new = open::prepare(&mut connection, &address.schema).await?;
+            if let Some(cluster) = &joining.cluster {
+                open::check_cluster(&mut connection, cluster).await?;
+            }
+            let node = Node::join(address, connection, joining, admission).await?;
+            let status = Arc::clone(&node.status);
+            let counters = Arc::<Counters>::default();
+            let writer = Writer::new(node, Arc::clone(&counters)).await;
+            let writer = writer.map_err(|error| PostgresError::Refused(error.to_string()))?;
+            let (sender, queue) = unbounded_channel();
+            tokio::spawn(writer.run(queue));
+            let [points, lists] = [Purpose::Point, Purpose::List]
+                .map(|it| Pool::new(address, it, &status.generation));
+            Ok(Self {
+                packs: Arc::new(PostgresPacks::new(
+                    address,
+                    [&points, &lists],
+                    pack_writer(&sender, &counters),
+                )),
+                writer: sender,
+                points,
+                lists,
+                standbys,
+                counters,
+                status,
+                durability,
+                is_new,
+                location: address.to_string(),
+                host_names: address.hosts().map(|(host, _)| address.host_name(host)).collect(),
+            })
         })
     }
 
@@ -419,9 +426,9 @@ impl Store for PostgresStore {
     }
 
     fn check(&self) -> StoreFuture<Check> {
-        let (has_catalogue, lists) = (self.packs.has_catalogue(), Arc::clone(&self.lists));
+        let (has_pack_index, lists) = (self.packs.has_pack_index(), Arc::clone(&self.lists));
         Box::pin(async move {
-            let check = point::check(has_catalogue.await?);
+            let check = point::check(has_pack_index.await?);
             lists.read_in_turn(Uuid::nil(), check).await
         })
     }

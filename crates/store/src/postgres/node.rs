@@ -20,7 +20,7 @@ use super::address::PostgresAddress;
 use super::connection::{Connection, within};
 use super::continuity;
 use super::failure::Failure;
-use super::primary::{self, Primary, Sighting, lookout};
+use super::primary::{self, Primary, Sighting, health_monitor};
 use super::row::unsigned;
 use super::schema;
 use super::site::{self, Admission, NotJoined};
@@ -34,7 +34,7 @@ use crate::site::Phase;
 /// Between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Between two heartbeats, while they fail.
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(400);
+const POLL_AGAIN_AFTER: Duration = Duration::from_millis(400);
 /// How long a node that stops waits for the database.
 const LEAVE_TIME: Duration = Duration::from_secs(1);
 
@@ -114,7 +114,7 @@ impl Node {
         let mut tasks = JoinSet::new();
         let own = Arc::clone(&status);
         let is_busy = Box::new(move || own.lease().is_busy(Instant::now()));
-        tasks.spawn(lookout::run(address.clone(), status.view.subscribe(), is_busy));
+        tasks.spawn(health_monitor::run(address.clone(), status.view.subscribe(), is_busy));
         tasks.spawn(site::watch::keep_guard(Arc::clone(&status)));
         if let Some(other) = admission.other {
             tasks.spawn(site::watch::follow(address.clone(), other, Arc::clone(&status)));
@@ -138,7 +138,7 @@ impl Node {
     /// When the next [heartbeat](Self::heartbeat) is due.
     pub(super) fn heartbeat_at(&self) -> Instant {
         match self.failing_since {
-            Some(_) => self.attempted_at + LOOK_AGAIN_AFTER,
+            Some(_) => self.attempted_at + POLL_AGAIN_AFTER,
             None => self.status.lease().heartbeat_at(),
         }
     }
@@ -374,12 +374,12 @@ impl Node {
     /// Gives the connection up, and waits before the next attempt.
     ///
     /// # Errors
-    /// The failure, if the patience is over. Later statements then get only one attempt, until a commit succeeds.
+    /// The failure, if the retry timeout is over. Later statements then get only one attempt, until a commit succeeds.
     async fn pause_after(&mut self, failure: Failure) -> Result<(), Failure> {
         self.connection = None;
         match self.failing_since {
             None => self.note(&failure),
-            Some(since) if since.elapsed() < self.address.patience => sleep(PAUSE).await,
+            Some(since) if since.elapsed() < self.address.retry_timeout => sleep(PAUSE).await,
             Some(_) => return Err(failure),
         }
         Ok(())
@@ -401,11 +401,11 @@ impl Node {
     pub(super) async fn leave(mut self) {
         // The next start would wait for a standby that has just stopped.
         if self.sighting.is_some() && self.connection.is_some() {
-            let look = async {
-                primary::look_around(&self.address).await;
+            let refresh = async {
+                primary::refresh_choice(&self.address).await;
                 self.store_sighting().await;
             };
-            let _ = timeout(LEAVE_TIME, Box::pin(look)).await;
+            let _ = timeout(LEAVE_TIME, Box::pin(refresh)).await;
         }
         let Some(mut connection) = self.connection else { return };
         let id = [(&self.status.id as _, Type::UUID)];

@@ -2,6 +2,7 @@
 
 use tokio_postgres::types::Type;
 
+use super::Boxed;
 use super::address::PostgresAddress;
 use super::connection::{Connection, Purpose};
 use super::failure::Failure;
@@ -61,13 +62,16 @@ pub struct Migration {
 }
 
 /// Connects for writing, and checks the database.
-pub(super) async fn connect(
+pub(super) fn connect(
     address: &PostgresAddress,
-) -> Result<(Connection, Durability), PostgresError> {
-    let opened = Connection::open_first(address, Purpose::Write).await;
-    let mut connection = opened.map_err(|failure| PostgresError::Connect(failure.to_string()))?;
-    let durability = check(&mut connection).await?;
-    Ok((connection, durability))
+) -> Boxed<'_, Result<(Connection, Durability), PostgresError>> {
+    Box::pin(async move {
+        let opened = Connection::open_first(address, Purpose::Write).await;
+        let mut connection =
+            opened.map_err(|failure| PostgresError::Connect(failure.to_string()))?;
+        let durability = check(&mut connection).await?;
+        Ok((connection, durability))
+    })
 }
 
 /// Checks the version and the encoding, also of a standby.
@@ -93,15 +97,17 @@ pub(super) async fn check(connection: &mut Connection) -> Result<Durability, Pos
 
 /// Creates the tables if there are none, and returns whether it has. Older ones need [`migrate`], which the operator starts at a
 /// time of their choice.
-pub(super) async fn prepare(
-    connection: &mut Connection,
-    schema: &str,
-) -> Result<bool, PostgresError> {
-    match version(schema::inspect(connection, schema).await?, schema)? {
-        0 => Ok(migrate(connection, schema).await?.from == 0),
-        VERSION => Ok(schema::check_permissions(connection, schema).await.map(|()| false)?),
-        older => Err(PostgresError::Older(older)),
-    }
+pub(super) fn prepare<'a>(
+    connection: &'a mut Connection,
+    schema: &'a str,
+) -> Boxed<'a, Result<bool, PostgresError>> {
+    Box::pin(async move {
+        match version(schema::inspect(connection, schema).await?, schema)? {
+            0 => Ok(migrate(connection, schema).await?.from == 0),
+            VERSION => Ok(schema::check_permissions(connection, schema).await.map(|()| false)?),
+            older => Err(PostgresError::Older(older)),
+        }
+    })
 }
 
 /// Gives the schema to a cluster, unless it has one.
@@ -127,13 +133,17 @@ pub(super) async fn time(connection: &mut Connection) -> Result<i64, Failure> {
     Ok(rows.first().map_or(Ok(0), |row| row.try_get(0))?)
 }
 
-pub(super) async fn migrate(
-    connection: &mut Connection,
-    schema: &str,
-) -> Result<Migration, PostgresError> {
-    Ok(match schema::migrate(connection, schema).await? {
-        Found::Ours(same @ SITES_VERSION..=STREAMS_VERSION) => Migration { from: same, to: same },
-        found => Migration { from: version(found, schema)?, to: VERSION },
+pub(super) fn migrate<'a>(
+    connection: &'a mut Connection,
+    schema: &'a str,
+) -> Boxed<'a, Result<Migration, PostgresError>> {
+    Box::pin(async move {
+        Ok(match schema::migrate(connection, schema).await? {
+            Found::Ours(same @ SITES_VERSION..=STREAMS_VERSION) => {
+                Migration { from: same, to: same }
+            }
+            found => Migration { from: version(found, schema)?, to: VERSION },
+        })
     })
 }
 

@@ -174,7 +174,7 @@ fn has_prefix(parameters: &mut Parameters<'_>, prefix: &str) -> String {
     condition
 }
 
-pub(super) fn check(has_catalogue: bool) -> Read<Check> {
+pub(super) fn check(has_pack_index: bool) -> Read<Check> {
     let orphans = ["journal", "snapshots", "owned_rows", "attributes"].map(|table| {
         format!("(SELECT count(*) FROM {table} AS t WHERE NOT EXISTS (SELECT FROM executions WHERE run_id = t.run_id))")
     });
@@ -191,7 +191,7 @@ pub(super) fn check(has_catalogue: bool) -> Read<Check> {
          (SELECT count(*) FROM (SELECT FROM executions WHERE current \
          GROUP BY slot, namespace, workflow_id, kind HAVING count(*) > 1) AS doubles)",
         orphans.join(" + "),
-        lacks_beginning(has_catalogue)
+        lacks_beginning(has_pack_index)
     );
     Read::new(text, Parameters::default(), |rows| {
         let count = |column| rows.first().map_or(Ok(0), |row| unsigned(row, column));

@@ -188,10 +188,10 @@ impl Pool {
         })
     }
 
-    /// Why reads have failed for longer than the patience.
+    /// Why reads have failed for longer than the retry timeout.
     pub(super) fn fault(&self) -> Option<StoreError> {
         let (since, cause) = lock(&self.failing).clone()?;
-        (since.elapsed() >= self.address.patience)
+        (since.elapsed() >= self.address.retry_timeout)
             .then(|| StoreError::unavailable(format!("reads fail: {cause}")))
     }
 
@@ -298,8 +298,8 @@ impl Pool {
     /// that starts would end without its first reads, so they wait longer.
     fn is_worth_waiting(&self, failure: &Failure, asked_at: Instant) -> bool {
         let is_starting = self.purpose == Purpose::Point && self.created_at.elapsed() < ROOM_WAIT;
-        let is_patient = is_starting || asked_at.elapsed() < self.address.patience;
-        Arc::strong_count(&self.open) > 1 || is_patient && matches!(failure, Failure::Crowded(_))
+        let may_wait = is_starting || asked_at.elapsed() < self.address.retry_timeout;
+        Arc::strong_count(&self.open) > 1 || may_wait && matches!(failure, Failure::Crowded(_))
     }
 
     async fn permit(&self) -> Result<OwnedSemaphorePermit, StoreError> {

@@ -2,7 +2,7 @@
 
 mod answer;
 mod choice;
-pub(super) mod lookout;
+pub(super) mod health_monitor;
 mod sighting;
 mod survey;
 mod usage;
@@ -67,8 +67,8 @@ impl Primary {
         self.alarm.subscribe()
     }
 
-    /// Waits for work on a connection that was opened after so many `changes`. `None` means that the connection must be given up.
-    /// While urgent work hangs, the [`lookout`] searches for another primary.
+    /// Waits for work on a connection that was opened after this many `changes`. `None` means that the connection must be given up.
+    /// While urgent work hangs, the [`health_monitor`] searches for another primary.
     pub(super) async fn attend<T>(
         &self,
         changes: u64,
@@ -221,7 +221,7 @@ pub(super) async fn connect_writer(
 }
 
 /// Asks all hosts, only to bring the choice up to date. The writer reports a refusal, when it connects again.
-pub(super) async fn look_around(address: &PostgresAddress) {
+pub(super) async fn refresh_choice(address: &PostgresAddress) {
     let primary = Primary::of(address);
     if let Ok((connection, _)) = survey::of_all(address, &primary, Purpose::Point, None).await {
         connection.close();

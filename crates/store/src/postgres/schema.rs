@@ -353,7 +353,7 @@ pub(super) async fn has_packs(connection: &mut Connection) -> Result<bool, Failu
     Ok(!connection.query(&if_packs_exist(), &[]).await?.is_empty())
 }
 
-/// A query that has a row if there is a catalogue.
+/// A query that has a row if there is a pack index.
 pub(super) fn if_packs_exist() -> String {
     format!(
         "SELECT FROM steadfast WHERE version >= {PACKS_VERSION} AND to_regclass('packs') IS NOT NULL"
@@ -377,7 +377,7 @@ pub(super) async fn add_sites(connection: &mut Connection) -> Result<(), Failure
     })
 }
 
-/// Creates the catalogue, unless it is there. This waits for a vacuum of the journal, but holds up no commit.
+/// Creates the pack index, unless it is there. This waits for a vacuum of the journal, but holds up no commit.
 pub(super) async fn add_packs(connection: &mut Connection, schema: &str) -> Result<(), Failure> {
     connection.begin().await?;
     connection.execute(&lock(schema)).await?;

@@ -14,7 +14,8 @@ use super::row::unsigned;
 use super::statement::Parameters;
 use crate::StoreFuture;
 use crate::usage::{
-    Content, Group, LOOK, RECORDS_MAX, Sample, Share, Size, Source, Stratum, Table, Usage, measure,
+    Content, Group, PROBE_ROWS, RECORDS_MAX, Sample, Share, Size, Source, Stratum, Table, Usage,
+    measure,
 };
 
 // What a row takes besides its values, with its index entries.
@@ -75,11 +76,11 @@ fn rows_of(
 }
 
 impl Reads {
-    fn look_at_pages(&self, range: RangeInclusive<i64>) -> StoreFuture<Option<Stratum>> {
+    fn probe_pages(&self, range: RangeInclusive<i64>) -> StoreFuture<Option<Stratum>> {
         const PAGES: &str =
             "SELECT pg_relation_size('owned_rows') / current_setting('block_size')::bigint";
         let stratum = |first: i64, last: i64| {
-            let seen = (last.abs_diff(first) + 1).min(LOOK);
+            let seen = (last.abs_diff(first) + 1).min(PROBE_ROWS);
             (first <= last).then(|| Stratum {
                 first,
                 last,
@@ -117,17 +118,17 @@ impl Reads {
 impl Source for Reads {
     const OWNED_ROWS: u64 = 2048;
 
-    fn look(&self, table: &Table, range: RangeInclusive<i64>) -> StoreFuture<Option<Stratum>> {
+    fn probe(&self, table: &Table, range: RangeInclusive<i64>) -> StoreFuture<Option<Stratum>> {
         let group = match table {
             Table::Runs(group) => Some(group),
-            Table::OwnedRows => return self.look_at_pages(range),
+            Table::OwnedRows => return self.probe_pages(range),
             Table::Audit => None,
         };
         let mut parameters = Parameters::default();
         let (position, rows) = rows_of(group, range, &mut parameters);
         let text = format!(
             "SELECT min(place), (SELECT {position} {rows} DESC LIMIT 1), count(*), max(place) \
-             FROM (SELECT {position} AS place {rows} LIMIT {LOOK}) AS seen HAVING count(*) > 0"
+             FROM (SELECT {position} AS place {rows} LIMIT {PROBE_ROWS}) AS seen HAVING count(*) > 0"
         );
         let found = query(&self.0, text, parameters, |row| {
             let (first, last, reached) = (row.try_get(0)?, row.try_get(1)?, row.try_get(3)?);

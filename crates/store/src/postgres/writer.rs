@@ -67,7 +67,7 @@ pub(super) struct Writer {
     audit_times: (i64, i64),
     tidy_at: Option<Instant>,
     /// The result of the last heartbeat. It also answers all who asked before this time.
-    looked: (Instant, Result<(), StoreError>),
+    last_heartbeat: (Instant, Result<(), StoreError>),
     counters: Arc<Counters>,
 }
 
@@ -87,11 +87,11 @@ impl Writer {
             WHERE value IS NULL AND revision <= (SELECT min(first_revision) FROM nodes))";
         node.commit(&CommitStatement { parts: parts.to_owned(), ..CommitStatement::default() })
             .await?;
-        let looked = (Instant::now(), Ok(()));
+        let last_heartbeat = (Instant::now(), Ok(()));
         node.heartbeat().await?;
         Ok(Self {
             node,
-            looked,
+            last_heartbeat,
             shards: Shards::default(),
             runs: Runs::default(),
             audit_times: (last, last),
@@ -131,8 +131,8 @@ impl Writer {
                     (items, next) = gather(first, &mut queue);
                     self.commit(items).await;
                 }
-                Ok(Some(Request::Heartbeat(asked, reply))) if asked <= self.looked.0 => {
-                    drop(reply.send(self.looked.1.clone()));
+                Ok(Some(Request::Heartbeat(asked, reply))) if asked <= self.last_heartbeat.0 => {
+                    drop(reply.send(self.last_heartbeat.1.clone()));
                 }
                 Ok(Some(Request::Heartbeat(_, reply))) => drop(reply.send(self.heartbeat().await)),
                 Ok(Some(Request::Fence { member, commits, reply })) => {
@@ -156,7 +156,7 @@ impl Writer {
     async fn heartbeat(&mut self) -> Result<(), StoreError> {
         let began = Instant::now();
         let result = self.node.heartbeat().await.map_err(StoreError::unavailable);
-        self.looked = (if result.is_ok() { began } else { Instant::now() }, result.clone());
+        self.last_heartbeat = (if result.is_ok() { began } else { Instant::now() }, result.clone());
         result
     }
 

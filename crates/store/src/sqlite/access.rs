@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::point;
 use super::queue::Request;
-use super::reader::{Failure, Lane, Readers};
+use super::reader::{Failure, Readers, ScanPool};
 use super::redo::Unapplied;
 use super::unreadable::Unreadable;
 use crate::item::{Counters, Item, Reply, reply};
@@ -60,17 +60,17 @@ impl Access {
         self.after_redo(read, |readers, read| ready(readers.point(read)))
     }
 
-    /// A read that may take long, on a thread of the lane.
+    /// A read that may take long, on a thread of the pool.
     pub(super) fn scan<T: Send + 'static>(
         &self,
         needs_redo: bool,
-        lane: Lane,
+        pool: ScanPool,
         read: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
     ) -> StoreFuture<T> {
         if !needs_redo {
-            return self.readers.scan(lane, read);
+            return self.readers.scan(pool, read);
         }
-        self.after_redo(read, move |readers, read| readers.scan(lane, read))
+        self.after_redo(read, move |readers, read| readers.scan(pool, read))
     }
 
     /// Has the writer apply the redo log, and then starts a read. If the writer cannot do that, it runs the read itself.
@@ -119,6 +119,6 @@ impl Access {
         namespace: Uuid,
         read: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
     ) -> StoreFuture<T> {
-        self.scan(self.unapplied.has_any(), Lane::Lists(namespace), read)
+        self.scan(self.unapplied.has_any(), ScanPool::Lists(namespace), read)
     }
 }

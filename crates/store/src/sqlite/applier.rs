@@ -50,7 +50,7 @@ impl Applier {
 
     pub(super) fn wake(&self) {
         // If the thread has panicked, the next use of the tables shows that.
-        drop(self.thread.requests.send(ApplierRequest::Look));
+        drop(self.thread.requests.send(ApplierRequest::Check));
     }
 
     /// Returns the tables, unless the thread has panicked.
@@ -72,7 +72,7 @@ fn run(tables: &Mutex<Tables>, requests: &Receiver<ApplierRequest>) {
         }
         has_failed = applied.is_err();
         let request = match has_failed {
-            true => requests.recv_timeout(RETRY_AFTER).unwrap_or(ApplierRequest::Look),
+            true => requests.recv_timeout(RETRY_AFTER).unwrap_or(ApplierRequest::Check),
             false => requests.recv().unwrap_or(ApplierRequest::Stop),
         };
         if matches!(request, ApplierRequest::Stop) {

@@ -159,7 +159,7 @@ impl Copier {
                 self.lists.short.pause();
             }
             self.copied.store(true, Ordering::Relaxed);
-            if self.applier.send(ApplierRequest::Look).is_err() {
+            if self.applier.send(ApplierRequest::Check).is_err() {
                 return;
             }
         }

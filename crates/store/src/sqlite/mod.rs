@@ -17,6 +17,7 @@ mod disk;
 mod dump;
 mod examine;
 mod expiry;
+mod fair_queue;
 mod files;
 mod id_search;
 mod library;
@@ -33,7 +34,6 @@ mod reserve;
 mod row;
 mod schema;
 mod tables;
-mod turns;
 mod unreadable;
 mod usage;
 mod writer;
@@ -54,7 +54,7 @@ pub use self::copy::Reserved;
 pub use self::examine::Examination;
 use self::files::Files;
 use self::queue::{Gatherer, Request};
-use self::reader::{Lane, Lists, Readers};
+use self::reader::{Lists, Readers, ScanPool};
 pub use self::redo::RedoPolicy;
 use self::redo::{Redo, Unapplied};
 use self::tables::Tables;
@@ -225,7 +225,7 @@ impl Store for SqliteStore {
                 .access
                 .point(needs_redo, move |conn| point::owned_rows(conn, &key, &query));
         }
-        self.access.scan(needs_redo, Lane::Lists(key.namespace), move |conn| {
+        self.access.scan(needs_redo, ScanPool::Lists(key.namespace), move |conn| {
             Ok(point::owned_rows(conn, &key, &query)?)
         })
     }
@@ -238,21 +238,21 @@ impl Store for SqliteStore {
         limit: usize,
     ) -> StoreFuture<Vec<Wake>> {
         let unreadable = self.access.unreadable.clone();
-        self.access.scan(self.access.unapplied.has_any(), Lane::Wakes, move |conn| {
+        self.access.scan(self.access.unapplied.has_any(), ScanPool::Wakes, move |conn| {
             Ok(point::wakes(conn, &slots, before, after, limit, &unreadable)?)
         })
     }
 
     fn deadlines(&self, query: DeadlineQuery) -> StoreFuture<DeadlinePage> {
         let unreadable = self.access.unreadable.clone();
-        self.access.scan(self.access.unapplied.has_any(), Lane::Wakes, move |conn| {
+        self.access.scan(self.access.unapplied.has_any(), ScanPool::Wakes, move |conn| {
             Ok(expiry::deadlines(conn, &query, &unreadable)?)
         })
     }
 
     fn expired(&self, query: ExpiredQuery) -> StoreFuture<ExpiredPage> {
         let unreadable = self.access.unreadable.clone();
-        self.access.scan(self.access.unapplied.has_any(), Lane::Wakes, move |conn| {
+        self.access.scan(self.access.unapplied.has_any(), ScanPool::Wakes, move |conn| {
             Ok(expiry::expired(conn, &query, &unreadable)?)
         })
     }

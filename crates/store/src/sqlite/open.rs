@@ -313,7 +313,7 @@ pub(super) fn known_version(
 ) -> rusqlite::Result<Result<u32, StoreError>> {
     let path = path.into();
     let found = version(conn)?;
-    // This program does not write that version without a catalogue.
+    // This program does not write that version without a pack index.
     let lacks_packs =
         matches!(found, Found::Ours(schema::PACKS_VERSION)) && !schema::has_packs(conn)?;
     let known = if lacks_packs { schema::VERSION } else { schema::STREAMS_VERSION };
@@ -371,7 +371,7 @@ pub(super) fn visit(path: &Path) -> rusqlite::Result<Connection> {
     Ok(conn)
 }
 
-/// A long read, such as a backup, lets the WAL grow. Afterwards, its file shrinks to so many bytes. Load alone does not need more.
+/// A long read, such as a backup, lets the WAL grow. Afterwards, its file shrinks to this many bytes. Load alone does not need more.
 const WAL_KEPT_MAX: i64 = 64 << 20;
 
 fn configure(conn: &mut Connection, purpose: Purpose) -> rusqlite::Result<()> {

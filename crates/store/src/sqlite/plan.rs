@@ -18,7 +18,7 @@ const FEW: u64 = 5000;
 /// Without a narrow index, it starts from a condition with up to this many rows if these are few among all rows of the
 /// namespace. Otherwise it might search a million rows for one page, which takes a second.
 const FEW_AMONG_MANY: u64 = 30_000;
-/// If one row of so many has a value, a search soon finds enough of them for a page.
+/// If one row of this many has a value, a search soon finds enough of them for a page.
 const MANY: u64 = 32;
 
 pub(super) struct Query {

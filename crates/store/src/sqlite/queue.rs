@@ -37,7 +37,7 @@ pub(super) enum Request {
 
 pub(super) enum ApplierRequest {
     /// There may be a backlog, or the rest of a checkpoint.
-    Look,
+    Check,
     Stop,
 }
 

@@ -16,9 +16,9 @@ use rusqlite::Connection;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
+use super::fair_queue::FairQueue;
 use super::files::Files;
 use super::open::{Purpose, file_error};
-use super::turns::Turns;
 use crate::StoreFuture;
 use crate::error::StoreError;
 
@@ -35,7 +35,7 @@ const SHORT: Duration = Duration::from_millis(20);
 const PREVIEW_MAX: Duration = Duration::from_millis(500);
 
 /// After this many steps, a scan checks whether its caller still waits.
-const STEPS_BETWEEN_LOOKS: i32 = 10_000;
+const STEPS_BETWEEN_CHECKS: i32 = 10_000;
 
 /// A scan. If there is no connection for it, it returns the reason to the caller.
 pub(super) type Job = Box<dyn FnOnce(Result<&mut Connection, StoreError>) + Send>;
@@ -43,20 +43,20 @@ pub(super) type Job = Box<dyn FnOnce(Result<&mut Connection, StoreError>) + Send
 /// Lists and counts that wait for a thread.
 #[derive(Clone)]
 pub(super) struct Lists {
-    pub(super) short: Arc<Turns<Job>>,
-    pub(super) long: Arc<Turns<Job>>,
+    pub(super) short: Arc<FairQueue<Job>>,
+    pub(super) long: Arc<FairQueue<Job>>,
 }
 
 impl Lists {
     pub(super) fn new() -> Self {
-        let turns = || Arc::new(Turns::new(LIST_THREADS - 1));
-        Self { short: turns(), long: turns() }
+        let queue = || Arc::new(FairQueue::new(LIST_THREADS - 1));
+        Self { short: queue(), long: queue() }
     }
 }
 
 /// The threads that run a scan.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Lane {
+pub(super) enum ScanPool {
     /// The threads for lists and counts, with the namespace.
     Lists(Uuid),
     Wakes,
@@ -68,7 +68,7 @@ pub(super) struct Readers {
     /// `None` once the store is closed.
     idle: Mutex<Option<Vec<Connection>>>,
     lists: Lists,
-    wakes: Arc<Turns<Job>>,
+    wakes: Arc<FairQueue<Job>>,
     /// Empty after the store is closed.
     threads: Mutex<Vec<JoinHandle<()>>>,
     /// Set while the store is being closed. Running scans stop.
@@ -81,7 +81,7 @@ impl Readers {
             files,
             idle: Mutex::new(Some(Vec::new())),
             lists,
-            wakes: Arc::new(Turns::new(1)),
+            wakes: Arc::new(FairQueue::new(1)),
             threads: Mutex::default(),
             closing: Arc::default(),
         };
@@ -93,7 +93,7 @@ impl Readers {
         Ok(readers)
     }
 
-    fn start_thread(&self, name: &str, jobs: &Arc<Turns<Job>>) -> std::io::Result<()> {
+    fn start_thread(&self, name: &str, jobs: &Arc<FairQueue<Job>>) -> std::io::Result<()> {
         let (files, jobs) = (self.files.clone(), jobs.clone());
         let thread = std::thread::Builder::new().name(name.into());
         let thread = thread.spawn(move || work(&files, &jobs))?;
@@ -121,16 +121,16 @@ impl Readers {
         Ok(answer)
     }
 
-    /// Reads on a thread of the lane. The scan stops when the answer is dropped.
+    /// Reads on a thread of the pool. The scan stops when the answer is dropped.
     pub(super) fn scan<T: Send + 'static>(
         &self,
-        lane: Lane,
+        pool: ScanPool,
         read: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
     ) -> StoreFuture<T> {
         let (scan, answer) = self.new_scan(read);
-        // Once the lane is closed, the job is dropped, and the reply with it.
-        match lane {
-            Lane::Lists(namespace) => {
+        // Once the pool is closed, the job is dropped, and the reply with it.
+        match pool {
+            ScanPool::Lists(namespace) => {
                 let long_lists = self.lists.long.clone();
                 let job = Box::new(move |conn: Result<&mut Connection, StoreError>| {
                     if let Some(scan) = scan.run(conn, Some(SHORT)) {
@@ -139,7 +139,7 @@ impl Readers {
                 });
                 self.lists.short.push(namespace, job);
             }
-            Lane::Wakes => self.wakes.push(Uuid::nil(), scan.whole()),
+            ScanPool::Wakes => self.wakes.push(Uuid::nil(), scan.whole()),
         }
         answer
     }
@@ -236,7 +236,7 @@ where
             is_late || waiting.strong_count() == 0 || closing.load(Ordering::Relaxed)
         };
         let scan = |conn: &mut Connection| {
-            conn.progress_handler(STEPS_BETWEEN_LOOKS, Some(breaks_off))?;
+            conn.progress_handler(STEPS_BETWEEN_CHECKS, Some(breaks_off))?;
             // One transaction, so that all reads see the same state. A preview is in one already.
             let transaction = conn.savepoint()?;
             let answer = (self.read)(&transaction)?;
@@ -298,7 +298,7 @@ fn in_transaction<T>(
 }
 
 /// Runs jobs until the store is closed. The connection is opened for the first job.
-fn work(files: &Files, jobs: &Turns<Job>) {
+fn work(files: &Files, jobs: &FairQueue<Job>) {
     let mut conn = None;
     while let Some((job, _turn)) = jobs.next() {
         let mut open = match conn.take() {
@@ -323,9 +323,9 @@ mod tests {
     use super::*;
 
     fn wait<T>(mut answer: StoreFuture<T>) -> Result<T, StoreError> {
-        let patience = Instant::now() + Duration::from_secs(60);
+        let deadline = Instant::now() + Duration::from_secs(60);
         loop {
-            assert!(Instant::now() < patience, "no answer");
+            assert!(Instant::now() < deadline, "no answer");
             match answer.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
                 Poll::Ready(answer) => return answer,
                 Poll::Pending => std::thread::yield_now(),
@@ -348,9 +348,9 @@ mod tests {
                             SELECT count(*) FROM n";
         let (store, folder) = open("long-lists");
         let list = |namespace, text: &'static str| {
-            let lane = Lane::Lists(Uuid::from_u128(namespace));
+            let pool = ScanPool::Lists(Uuid::from_u128(namespace));
             let count = move |conn: &Connection| Ok(conn.query_row(text, (), |row| row.get(0))?);
-            store.access.readers.scan::<i64>(lane, count)
+            store.access.readers.scan::<i64>(pool, count)
         };
         let endless: Vec<_> = (0..10).map(|namespace| list(namespace, ENDLESS)).collect();
         assert_eq!(wait(list(10, "SELECT 1")), Ok(1));
@@ -364,12 +364,12 @@ mod tests {
     #[test]
     fn a_scan_that_panics_does_not_end_its_thread() {
         let (store, folder) = open("readers");
-        for lane in [Lane::Lists(Uuid::nil()), Lane::Wakes] {
+        for pool in [ScanPool::Lists(Uuid::nil()), ScanPool::Wakes] {
             for _ in 0..=LIST_THREADS {
-                let broken = store.access.readers.scan::<()>(lane, |_| panic!("as asked"));
+                let broken = store.access.readers.scan::<()>(pool, |_| panic!("as asked"));
                 assert_eq!(wait(broken), Err(StoreError::Closed));
             }
-            assert_eq!(wait(store.access.readers.scan(lane, |_| Ok(1))), Ok(1));
+            assert_eq!(wait(store.access.readers.scan(pool, |_| Ok(1))), Ok(1));
         }
         drop(store);
         std::fs::remove_dir_all(folder).unwrap();

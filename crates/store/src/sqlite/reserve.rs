@@ -24,9 +24,9 @@ use crate::packs::change::PackChange;
 const WAL_ROOM_MAX: u64 = 8 << 20;
 /// The file grows in such steps, so that few commits change it: on a disk that is almost full, and on others.
 const STEP: (u64, u64) = (256 << 10, 1 << 20);
-/// A checkpoint gets so much more room than its pages have, for whole blocks and the file system's own records.
+/// A checkpoint gets this much more room than its pages have, for whole blocks and the file system's own records.
 const OVERHEAD: u64 = 32 << 10;
-/// A new run is refused without so much room for further data, and so is a probe.
+/// A new run is refused without this much room for further data, and so is a probe.
 const HEADROOM: u64 = 64 << 10;
 /// With less free room, the tables might not take what the redo log has acknowledged.
 const SCARCE: u64 = 16 << 20;
@@ -39,7 +39,7 @@ pub(super) struct Reserve {
     held: u64,
     wal_room: u64,
     page_size: u64,
-    /// The database may have so many bytes before the file must grow.
+    /// The database may have this many bytes before the file must grow.
     covered: u64,
     is_scarce: Arc<AtomicBool>,
 }

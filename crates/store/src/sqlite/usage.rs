@@ -6,11 +6,12 @@ use std::sync::Arc;
 use rusqlite::{Connection, Row, ToSql};
 use uuid::Uuid;
 
-use super::reader::{Failure, Lane, Readers};
+use super::reader::{Failure, Readers, ScanPool};
 use super::row::{unsigned, uuid};
 use crate::StoreFuture;
 use crate::usage::{
-    Content, Group, LOOK, RECORDS_MAX, Sample, Share, Size, Source, Stratum, Table, Usage, measure,
+    Content, Group, PROBE_ROWS, RECORDS_MAX, Sample, Share, Size, Source, Stratum, Table, Usage,
+    measure,
 };
 
 // What a row takes besides its values, with its index entries.
@@ -54,7 +55,7 @@ impl Reads {
         read: impl Fn(&Table, &Row<'_>) -> rusqlite::Result<T> + Send + 'static,
     ) -> StoreFuture<Vec<T>> {
         let table = table.clone();
-        self.0.scan(Lane::Lists(Uuid::nil()), move |conn| {
+        self.0.scan(ScanPool::Lists(Uuid::nil()), move |conn| {
             let mut values: Vec<&dyn ToSql> = vec![range.start(), range.end()];
             if let Table::Runs(group) = &table {
                 values.extend([group.namespace.as_bytes() as &dyn ToSql, &group.division]);
@@ -83,11 +84,11 @@ fn rows_of(table: &Table) -> (&'static str, String) {
 impl Source for Reads {
     const OWNED_ROWS: u64 = 16_384;
 
-    fn look(&self, table: &Table, range: RangeInclusive<i64>) -> StoreFuture<Option<Stratum>> {
+    fn probe(&self, table: &Table, range: RangeInclusive<i64>) -> StoreFuture<Option<Stratum>> {
         let (position, rows) = rows_of(table);
         let text = format!(
             "SELECT min(position), (SELECT {position} {rows} DESC LIMIT 1), count(*), max(position) \
-             FROM (SELECT {position} AS position {rows} LIMIT {LOOK}) HAVING count(*) > 0"
+             FROM (SELECT {position} AS position {rows} LIMIT {PROBE_ROWS}) HAVING count(*) > 0"
         );
         let found = self.query(text, table, range, |_, row| {
             let (first, last, reached) = (row.get(0)?, row.get(1)?, row.get(3)?);

@@ -19,6 +19,7 @@ actions! {
     TAKE_OVER_SITE = "TakeOverSite";
     METRICS = "Metrics";
     REFLECTION = "ServerReflection";
+    MULTIPLEX = "Multiplexer";
     TEST_SERVICE = "TestService";
     DISPATCH_NEXUS_TASK = "DispatchNexusTask";
     COMPLETE_NEXUS_OPERATION = "CompleteNexusOperation";

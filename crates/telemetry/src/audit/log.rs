@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::background::restarting;
-use base::clock::Clock;
 use base::sync::{Mutex, lock};
+use clock::Clock;
 use futures_util::FutureExt;
 use futures_util::future::Shared;
 use store::{AuditEntry, AuditPage, AuditQuery, Store, StoreError, StoreFuture};
@@ -19,7 +19,7 @@ use super::retention;
 use super::text::Detail;
 
 /// How often the log looks for repeats that are due, while there are any.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 pub struct AuditLog {
     store: Arc<dyn Store>,
@@ -140,7 +140,7 @@ impl AuditLog {
             self.repeated.notified().await;
             let mut waits = true;
             while waits {
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(CHECK_EVERY).await;
                 let entries;
                 (entries, waits) = lock(&self.refusals).take_due(self.clock.now());
                 self.write_refusals(entries);

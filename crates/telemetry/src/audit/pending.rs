@@ -6,8 +6,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use base::clock::Clock;
 use base::sync::{Mutex, lock};
+use clock::Clock;
 use store::AuditEntry;
 use uuid::Uuid;
 

@@ -39,11 +39,11 @@ const PRINCIPALS: Allowance = Allowance {
     group_max: 2000,
     group_max_with_reserve: 12_000,
 };
-/// So many refusals of a kind get an entry at once if they differ, for example in their subject.
+/// This many refusals of a kind get an entry at once if they differ, for example in their subject.
 const VARIANTS_MAX: usize = 8;
 /// The pause between two entries for the repeats of a kind: the first one, and by which factor it grows.
 const PAUSE: (Duration, u32) = (Duration::from_secs(1), 4);
-/// So many repeats are a burst. It gets its entry as soon as it is over.
+/// This many repeats are a burst. It gets its entry as soon as it is over.
 const BURST: i64 = 10;
 /// Stands for what differs among the refusals that are over the allowance.
 pub const VARIOUS: &str = "(various)";
@@ -62,7 +62,7 @@ struct Allowance {
 }
 
 impl Allowance {
-    /// Whether a source may cause one more entry, after so many of its own and of its group.
+    /// Whether a source may cause one more entry, after this many of its own and of its group.
     fn has_room(self, of_source: u32, of_group: u32) -> bool {
         let group_max = if of_source < self.reserved_per_source {
             self.group_max_with_reserve

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::clock::Clock;
+use clock::Clock;
 use engine::values::time::Timestamp;
 use store::{AuditQuery, SERIES_SPAN_MAX, Store, StoreError};
 use tokio::sync::watch;

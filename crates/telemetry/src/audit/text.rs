@@ -3,6 +3,8 @@
 use std::fmt::{Display, Write};
 use std::ops::Deref;
 
+use text::invisible::is_unprintable;
+
 /// The most bytes of one value in a detail.
 const VALUE_MAX: usize = 1000;
 /// The most bytes of the detail of a change.
@@ -27,17 +29,13 @@ fn escaped(text: &str, bytes_max: usize) -> String {
             safe.push('…');
             break;
         }
-        if is_harmful(letter) {
+        if is_unprintable(letter) {
             safe.extend(letter.escape_default());
         } else {
             safe.push(letter);
         }
     }
     safe
-}
-
-fn is_harmful(letter: char) -> bool {
-    letter.is_control() || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Facts about a change, such as `signal approve, reason "asked by Bob"`.

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::error::WireError;
 use base::sync::lock;
 use engine::values::spelling::camel;
 use proto::temporal::api::enums::v1::{ResourceExhaustedCause, ResourceExhaustedScope};
+use rpc::error::WireError;
 use tokio::time::Instant;
 use tonic::Code;
 use uuid::Uuid;

@@ -1,7 +1,7 @@
 //! The metrics of one server (docs/reference/metrics.md). Names and labels are those of Temporal's server wherever they mean the same.
 //!
 //! Counting takes a lock of the namespace and adds to a few numbers. Nothing runs between two scrapes. What the server
-//! knows anyway, such as a backlog, is not counted here: `http/metrics.rs` reads it at each scrape.
+//! knows anyway, such as a backlog, is not counted here: `http-port/metrics.rs` reads it at each scrape.
 //!
 //! - [`calls`], [`executions`], [`queues`]: what is counted in each namespace.
 //! - [`table`]: counts by names that callers choose, with a limit. [`histogram`]: durations.
@@ -9,7 +9,7 @@
 //! - [`names`]: all metrics. [`exposition`]: the text format of Prometheus.
 //!
 //! To add a metric, give it a line in [`names`] and a row in docs/reference/metrics.md. Then count it in the module of its
-//! subject, or read its value in `http/metrics.rs`.
+//! subject, or read its value in `http-port/metrics.rs`.
 //!
 //! May use the engine's values.
 
@@ -22,15 +22,16 @@ pub mod names;
 mod problems;
 pub mod process;
 mod queues;
+mod recurring;
 mod table;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
-use base::clock::wall_time;
 use base::hash::HashMap;
 use base::sync::{Mutex, lock};
+use clock::wall_time;
 use engine::Namespace;
 use engine::execution::Observation;
 use engine::values::time::Timestamp;
@@ -47,6 +48,7 @@ pub use self::job_queues::expose_job_queues;
 pub use self::problems::expose_problems;
 use self::queues::Queues;
 pub use self::queues::queue_labels;
+pub use self::recurring::RecurringGauges;
 pub use self::table::{OTHER, ROWS_MAX};
 
 /// The label of calls without a namespace, or with one that does not exist.

@@ -178,6 +178,10 @@ metrics! {
         "Bytes of these messages.";
 
     // Schedules
+    RECURRING_PROBLEMS: Gauge "steadfast_recurring_problems"
+        "Schedules, cron workflows, job schedulers and cron functions that are failing or overdue.";
+    RECURRING_LAST_SUCCESS: Gauge "steadfast_recurring_last_success_timestamp_seconds"
+        "When recurring work has last succeeded, in seconds since 1970.";
     SCHEDULE_ACTION_SUCCESS: Counter "schedule_action_success"
         "Workflows that schedules have started.";
     SCHEDULE_ACTION_ERRORS: Counter "schedule_action_errors"
@@ -242,6 +246,8 @@ metrics! {
         "Shards without an owner that this node has taken.";
     SHARDS_HANDED_OVER: Counter "steadfast_cluster_shards_handed_over_total"
         "Shards that this node has given to others.";
+    TWO_PRIMARIES: Gauge "steadfast_database_two_primaries"
+        "1 if this node uses a promoted database while the old primary accepts writes.";
     STANDBYS: Gauge "steadfast_database_standbys"
         "Standbys that are connected to the database.";
     STANDBYS_SYNCHRONOUS: Gauge "steadfast_database_standbys_required"

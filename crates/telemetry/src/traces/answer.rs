@@ -2,10 +2,10 @@
 
 use std::time::{Duration, SystemTime};
 
-use base::clock::wall_time;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use bytes::Bytes;
+use clock::wall_time;
 use engine::values::time::Timestamp;
 use http::HeaderMap;
 use http::header::RETRY_AFTER;

@@ -10,7 +10,7 @@ use http::header::{CONTENT_TYPE, TE, USER_AGENT};
 use http::{HeaderMap, Request, Uri};
 use http_body_util::{BodyExt as _, Collected, Full, Limited};
 use net::web_client::WebClient;
-use net::wire;
+use rpc::frames;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -162,8 +162,8 @@ impl Export {
         let (resource, scope_spans) =
             (Some(self.resource.clone()), vec![ScopeSpans { scope, spans }]);
         let resource_spans = vec![ResourceSpans { resource, scope_spans }];
-        let framed = wire::frame(&ExportTraceServiceRequest { resource_spans });
-        if self.collector.protocol == Protocol::Grpc { framed } else { wire::unframe(framed) }
+        let framed = frames::frame(&ExportTraceServiceRequest { resource_spans });
+        if self.collector.protocol == Protocol::Grpc { framed } else { frames::unframe(framed) }
     }
 
     async fn send(&self, body: Bytes) -> Result<PartialSuccess, Failure> {

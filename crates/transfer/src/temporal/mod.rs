@@ -14,6 +14,7 @@ mod source;
 mod writer;
 
 use bytes::Bytes;
+use futures_util::future::LocalBoxFuture;
 use uuid::Uuid;
 
 pub use self::report::Report;
@@ -32,76 +33,80 @@ use super::target::Target;
 ///
 /// # Errors
 /// If the import has begun to write by then, no server starts on the store either.
-pub async fn import(
-    source: &Source,
-    names: &[String],
-    place: &Place,
+pub fn import<'a>(
+    source: &'a Source,
+    names: &'a [String],
+    place: &'a Place,
     terminates_source: bool,
-    progress: &dyn Fn(&Report),
-) -> Result<Vec<Report>, MoveError> {
-    let wanted = namespace::read(source, names).await?;
-    place.check_unused().await?;
-    Target::with(place, async |target| {
-        is_unfinished(target, place).await?;
-        let namespaces = namespace::register(target, &wanted).await?;
-        target.begin(OF_TEMPORAL).await?;
-        let unserved = target.store.meta_get(UNSERVED).await?;
-        let unserved =
-            unserved.unwrap_or_else(|| Bytes::copy_from_slice(Uuid::new_v4().as_bytes()));
-        target.note(UNSERVED, Some(unserved.clone())).await?;
-        let (mut reports, mut imported) = (Vec::new(), Vec::new());
-        for (theirs, ours) in wanted.iter().zip(namespaces) {
-            let source = source.of_namespace(&theirs.record.name);
-            let key = format!("{UNFINISHED_NAMESPACE}{}", source.namespace);
-            target.note(&key, Some(Bytes::new())).await?;
-            let writer = Writer::new(target, ours, unserved.clone());
-            let mut runs = Runs::new(&source, &writer, theirs.id.clone());
-            runs.report.warnings.extend(theirs.warnings.clone());
-            runs.take_all(progress).await?;
-            // Last, because a schedule must know which of its workflows are still open.
-            schedules::take_all(&source, &writer, &mut runs).await?;
-            let mut report = runs.finish();
-            report.warnings.extend(source.newer_version().await);
-            report.warnings.extend(source.left_behind().await);
-            if report.problems.is_empty() {
-                target.note(&key, None).await?;
-            }
-            reports.push(report);
-            imported.push((source, writer));
-        }
-        for (key, _) in target.store.meta_scan(UNFINISHED_NAMESPACE).await? {
-            let namespace = key[UNFINISHED_NAMESPACE.len()..].to_owned();
-            if reports.iter().all(|report| report.namespace != namespace) {
-                let mut report = Report { namespace, ..Report::default() };
-                report.problems.push("an earlier import has not finished it".to_owned());
+    progress: &'a dyn Fn(&Report),
+) -> LocalBoxFuture<'a, Result<Vec<Report>, MoveError>> {
+    Box::pin(async move {
+        let wanted = namespace::read(source, names).await?;
+        place.check_unused().await?;
+        Target::with(place, async |target| {
+            is_unfinished(target, place).await?;
+            let namespaces = namespace::register(target, &wanted).await?;
+            target.begin(OF_TEMPORAL).await?;
+            let unserved = target.store.meta_get(UNSERVED).await?;
+            let unserved =
+                unserved.unwrap_or_else(|| Bytes::copy_from_slice(Uuid::new_v4().as_bytes()));
+            target.note(UNSERVED, Some(unserved.clone())).await?;
+            let (mut reports, mut imported) = (Vec::new(), Vec::new());
+            for (theirs, ours) in wanted.iter().zip(namespaces) {
+                let source = source.of_namespace(&theirs.record.name);
+                let key = format!("{UNFINISHED_NAMESPACE}{}", source.namespace);
+                target.note(&key, Some(Bytes::new())).await?;
+                let writer = Writer::new(target, ours, unserved.clone());
+                let mut runs = Runs::new(&source, &writer, theirs.id.clone());
+                runs.report.warnings.extend(theirs.warnings.clone());
+                runs.take_all(progress).await?;
+                // Last, because a schedule must know which of its workflows are still open.
+                schedules::take_all(&source, &writer, &mut runs).await?;
+                let mut report = runs.finish();
+                report.warnings.extend(source.newer_version().await);
+                report.warnings.extend(source.left_behind().await);
+                if report.problems.is_empty() {
+                    target.note(&key, None).await?;
+                }
                 reports.push(report);
+                imported.push((source, writer));
             }
-        }
-        let is_complete = |reports: &[Report]| reports.iter().all(|it| it.problems.is_empty());
-        if terminates_source && is_complete(&reports) {
-            originals::end(&imported, &mut reports).await.map_err(Failure::of_all)?;
-        }
-        if is_complete(&reports) {
-            target.finish().await?;
-        }
-        Ok(reports)
+            for (key, _) in target.store.meta_scan(UNFINISHED_NAMESPACE).await? {
+                let namespace = key[UNFINISHED_NAMESPACE.len()..].to_owned();
+                if reports.iter().all(|report| report.namespace != namespace) {
+                    let mut report = Report { namespace, ..Report::default() };
+                    report.problems.push("an earlier import has not finished it".to_owned());
+                    reports.push(report);
+                }
+            }
+            let is_complete = |reports: &[Report]| reports.iter().all(|it| it.problems.is_empty());
+            if terminates_source && is_complete(&reports) {
+                originals::end(&imported, &mut reports).await.map_err(Failure::of_all)?;
+            }
+            if is_complete(&reports) {
+                target.finish().await?;
+            }
+            Ok(reports)
+        })
+        .await
     })
-    .await
 }
 
 /// Lets servers start on a store although its import from Temporal has not finished. Returns false if there is no such import.
-pub async fn accept_partial(place: &Place) -> Result<bool, MoveError> {
-    if !place.check_unused().await? {
-        return Err(MoveError::NoStore(place.to_string()));
-    }
-    Target::with(place, async |target| {
-        let was_unfinished = is_unfinished(target, place).await?;
-        let notes = target.store.meta_scan(UNFINISHED_NAMESPACE).await?;
-        target.store.meta_put(notes.into_iter().map(|(key, _)| (key, None)).collect()).await?;
-        target.finish().await?;
-        Ok(was_unfinished)
+pub fn accept_partial(place: &Place) -> LocalBoxFuture<'_, Result<bool, MoveError>> {
+    Box::pin(async move {
+        if !place.check_unused().await? {
+            return Err(MoveError::NoStore(place.to_string()));
+        }
+        Target::with(place, async |target| {
+            let was_unfinished = is_unfinished(target, place).await?;
+            let notes = target.store.meta_scan(UNFINISHED_NAMESPACE).await?;
+            target.store.meta_put(notes.into_iter().map(|(key, _)| (key, None)).collect()).await?;
+            target.finish().await?;
+            Ok(was_unfinished)
+        })
+        .await
     })
-    .await
 }
 
 /// Whether an import from Temporal has not finished.

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::clock::wall_time;
 use bytes::Bytes;
+use clock::wall_time;
 use engine::execution::{Execution, Kind, Watcher};
 use engine::search::search_attributes::{self, SearchAttributeType, Value};
 use engine::values::time::Timestamp;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use base::clock::wall_time;
 use bytes::Bytes;
+use clock::wall_time;
 use engine::execution::{Execution, Kind};
 use engine::values::time::Timestamp;
 use engine::workflows::schedule::import::Foreign;
@@ -78,7 +78,7 @@ async fn take(
     let mut description = source.call(request).await?;
     if let Some(description) = &mut description {
         let spec = description.schedule.get_or_insert_default().spec.get_or_insert_default();
-        canonicalize(spec).map_err(Failure::OfOne)?;
+        canonicalize(spec).map_err(|error| Failure::OfOne(error.to_string()))?;
     }
     if let Some(ours) = ours {
         writer.delete(ours.key).await?;

@@ -17,11 +17,11 @@ use tonic::{Code, Status};
 use crate::error::MoveError;
 
 /// How long a call is repeated while the server is away or limits the rate.
-const PATIENCE: Duration = Duration::from_secs(60);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
 /// How long a workflow task may stay with its worker. The task of a worker that has stopped times out after 10 s by default.
-const TASK_PATIENCE: Duration = Duration::from_secs(30);
+const TASK_TIMEOUT: Duration = Duration::from_secs(30);
 const TASK_PAUSE: Duration = Duration::from_millis(500);
 
 /// Why something is not taken over.
@@ -80,7 +80,7 @@ impl Source {
         &self,
         request: R,
     ) -> Result<Option<R::Response>, Failure> {
-        let (until, mut pause) = (Instant::now() + PATIENCE, PAUSES.0);
+        let (until, mut pause) = (Instant::now() + RETRY_TIMEOUT, PAUSES.0);
         loop {
             let status = match self.client.call(request.clone()).await {
                 Ok(response) => return Ok(Some(response)),
@@ -137,7 +137,7 @@ impl Source {
         run: &WorkflowExecution,
         mut description: api::DescribeWorkflowExecutionResponse,
     ) -> Result<Option<api::DescribeWorkflowExecutionResponse>, Failure> {
-        let until = Instant::now() + TASK_PATIENCE;
+        let until = Instant::now() + TASK_TIMEOUT;
         while description
             .pending_workflow_task
             .as_ref()

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use base::clock::wall_time;
 use bytes::Bytes;
+use clock::wall_time;
 use engine::execution::{Execution, Kind};
 use engine::routing::deployment::Routing;
 use engine::values::ids::Now;
@@ -14,7 +14,7 @@ use engine::values::limits::Limits;
 use engine::values::steady_time::SteadyTime;
 use engine::workflows::workflow::Record;
 use engine::{Env, Namespace};
-use node::shard::{self, Steps, slot_of};
+use node::shard::{self, Sequencer, slot_of};
 use prost::Message;
 use store::{ExecutionKey, Loaded, NewRecord, RecordRange, Snapshot, StoreError, Write};
 use uuid::Uuid;
@@ -86,7 +86,7 @@ impl<'a> Writer<'a> {
     /// For a step of the execution with this id.
     pub(super) fn now(&self, id: &str) -> Now {
         let epoch = self.target.epoch(slot_of(self.namespace.id, id));
-        Steps::new(fastrand::u64(..), epoch).next(SteadyTime::of(wall_time()))
+        Sequencer::new(fastrand::u64(..), epoch).next(SteadyTime::of(wall_time()))
     }
 
     pub(super) fn key(&self, kind: Kind, id: &str, run_id: Uuid) -> ExecutionKey {

@@ -1,16 +1,16 @@
 //! The visitor's own account: roles, password and sign-out.
 
+use crate::kit::account::{Account, EVERYWHERE, Need, ROLES};
+use crate::kit::api::Failure;
+use crate::kit::api::sign_in::Proof;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::none;
+use crate::kit::component::role::scope;
+use crate::kit::values::Values;
+use crate::kit::view::{View, segment};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::steadfast::api::v1::{EndSessionsRequest, SetPasswordRequest};
-use ui_kit::account::{Account, EVERYWHERE, Need, ROLES};
-use ui_kit::api::Failure;
-use ui_kit::api::sign_in::Proof;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::none;
-use ui_kit::component::role::scope;
-use ui_kit::values::Values;
-use ui_kit::view::{View, segment};
 
 use super::sign_in::{self, go_on};
 use crate::frame::{Page, Place};

@@ -1,5 +1,7 @@
 //! Actions on executions, as addresses and buttons name them.
 
+use crate::kit::api::Failure;
+use crate::kit::view::View;
 use axum::http::Uri;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::workflowservice::v1::{
@@ -9,8 +11,6 @@ use proto::temporal::api::workflowservice::v1::{
     TerminateActivityExecutionRequest, TerminateWorkflowExecutionRequest,
     UnpauseActivityExecutionRequest, UnpauseWorkflowExecutionRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::view::View;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Action {

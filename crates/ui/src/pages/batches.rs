@@ -1,5 +1,14 @@
 //! Batch operations: how far has each got, and what failed?
 
+use crate::kit::account::{READ, WRITE};
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::{condition, name, none, st, style, workflow_address};
+use crate::kit::listing::list::List;
+use crate::kit::listing::{from_hex, to_hex};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{number, span_between, span_text, time};
 use axum::extract::Path;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
@@ -10,22 +19,13 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeBatchOperationRequest, DescribeBatchOperationResponse, ListBatchOperationsRequest,
     StopBatchOperationRequest,
 };
-use ui_kit::account::{READ, WRITE};
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::{condition, look, name, none, st, workflow_address};
-use ui_kit::listing::list::List;
-use ui_kit::listing::{from_hex, to_hex};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{number, span_between, span_text, time};
 
 use crate::frame::{Page, Place};
 use crate::pages::bulk_action::words as bulk_words;
 use crate::routes::Routes;
 
 const ROWS: i32 = 25;
-/// A page shows so many of the executions that an operation names.
+/// A page shows this many of the executions that an operation names.
 const NAMED_MAX: usize = 50;
 
 pub(crate) fn routes() -> Routes {
@@ -75,7 +75,7 @@ impl Described {
             }) => bulk_words::title(action, is_counted.then_some(total + skipped_count)),
             _ => {
                 let (verb, what) = words(self.batch.operation_type());
-                format!("{verb} {}", ui_kit::words::counted(total, what))
+                format!("{verb} {}", crate::kit::words::counted(total, what))
             }
         }
     }
@@ -94,7 +94,7 @@ fn state(state: BatchOperationState) -> Markup {
             condition::shown(Condition::Running)
         }
         BatchOperationState::Completed => condition::shown(Condition::Completed),
-        BatchOperationState::Failed => st(&look(Condition::Terminated), "Stopped"),
+        BatchOperationState::Failed => st(&style(Condition::Terminated), "Stopped"),
     }
 }
 
@@ -154,7 +154,7 @@ async fn list(view: View, values: Values) -> Result<Response, Failure> {
                             }
                             @match details {
                                 Ok(Described { batch: details, .. }) => {
-                                    td.all { (prose::cut(&details.reason, 200)) }
+                                    td.all { (text::cut(&details.reason, 200)) }
                                     td.r data-l="done" { (number(details.complete_operation_count)) }
                                     td.r data-l="failed" { (failed(details.failure_operation_count)) }
                                 },
@@ -265,12 +265,12 @@ fn progress(view: &View, Described { batch: found, bulk }: &Described) -> Markup
                 @if is_counting { (fact("Left", &html! { "still counting" })) }
                 @else if ended.is_none() { (fact("Left", &left(view, started, processed, total))) }
                 @if let Some(started) = started {
-                    (fact("Started", &html! { (view.when(started)) @if !found.identity.is_empty() { " by " (prose::cut(&found.identity, 100)) } }))
+                    (fact("Started", &html! { (view.when(started)) @if !found.identity.is_empty() { " by " (text::cut(&found.identity, 100)) } }))
                     @if let Some(ended) = ended { (fact("Took", &html! { (span_between(started, ended)) })) }
                 }
-                @if !found.reason.is_empty() { (fact("Reason", &html! { (prose::cut(&found.reason, 1000)) })) }
+                @if !found.reason.is_empty() { (fact("Reason", &html! { (text::cut(&found.reason, 1000)) })) }
                 @if let Some(bulk) = bulk.as_ref().filter(|bulk| !bulk.stop_reason.is_empty()) {
-                    (fact("Why it was stopped", &html! { (prose::cut(&bulk.stop_reason, 1000)) }))
+                    (fact("Why it was stopped", &html! { (text::cut(&bulk.stop_reason, 1000)) }))
                 }
             }
         }
@@ -331,7 +331,7 @@ fn targets(view: &View, found: &DescribeBatchOperationResponse) -> Markup {
         section {
             div.head { h2 { "For" } }
             @if !found.query.is_empty() {
-                p { code { (prose::cut(&found.query, 1000)) } }
+                p { code { (text::cut(&found.query, 1000)) } }
                 p { a href=(list) { "Show those that match now" } }
             }
             @if !found.executions.is_empty() {

@@ -1,23 +1,23 @@
 //! A call that failed, or an address without a page: what happened, whether anything was changed, and what to do next.
 
+use crate::kit::account::{Need, SERVER_READ};
+use crate::kit::api::{FailedCalls, Failure, Server};
+use crate::kit::component::failed_call::{
+    Kind, is_harmless, kind, kind_of, names_the_cold_store, names_the_store,
+};
+use crate::kit::component::{coloured_icon, icon, runbook};
+use crate::kit::view::{View, segment};
+use crate::kit::words::{size, time};
 use axum::RequestExt;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
-use prose::mistyped::similar;
 use proto::steadfast::api::v1::{DescribeServerRequest, DescribeServerResponse};
 use proto::temporal::api::workflowservice::v1::{DescribeNamespaceRequest, ListNamespacesRequest};
 use runbooks::Runbook;
-use ui_kit::account::{Need, SERVER_READ};
-use ui_kit::api::{FailedCalls, Failure, Server};
-use ui_kit::component::failed_call::{
-    Kind, is_harmless, kind, kind_of, names_the_cold_store, names_the_store,
-};
-use ui_kit::component::{coloured_icon, icon, runbook};
-use ui_kit::view::{View, segment};
-use ui_kit::words::{size, time};
+use text::mistyped::similar;
 
 use super::{refusal, sign_in};
 use crate::frame::{Page, Place};
@@ -71,7 +71,7 @@ async fn page(view: &View, failure: &Failure, reads: bool) -> Page {
     let refused = failure.code == Failure::PERMISSION_DENIED;
     let (class, shape) = if refused { ("is-off", "i-key") } else { ("is-bad", "s-bad") };
     let troubled = matches!(failure.code, Failure::UNAVAILABLE | Failure::RESOURCE_EXHAUSTED);
-    // Without a look at the server, the page cannot tell why it is troubled.
+    // Without a check of the server, the page cannot tell why it is troubled.
     let troubled = troubled && !names_the_cold_store(failure) && view.may(SERVER_READ);
     let server = if troubled { view.call(DescribeServerRequest {}).await.ok() } else { None };
     let kind = if troubled { explained(failure, server.as_ref()) } else { kind_of(failure) };
@@ -118,7 +118,7 @@ async fn page(view: &View, failure: &Failure, reads: bool) -> Page {
     Page::new(place(&view.address), format!("{} Error", kind.code), main)
 }
 
-/// What kind of failure it is, after a look at the server.
+/// What kind of failure it is, after a check of the server.
 fn explained(failure: &Failure, server: Option<&DescribeServerResponse>) -> Kind {
     let kind = kind(failure.code);
     match server {
@@ -257,7 +257,9 @@ fn place(address: &str) -> Place {
         }
         ["namespaces", _, "limit-rules", ..] => Place::LimitRules,
         ["storage"] | ["namespaces", _, "storage"] => Place::Storage,
-        ["namespaces", _, "schedules", ..] => Place::Schedules,
+        ["namespaces", _, "schedules" | "cron-workflows" | "cron-functions", ..] => {
+            Place::Schedules
+        }
         ["namespaces", _, "batch-operations", ..] => Place::Batches,
         ["namespaces", _, "task-queues", ..] => Place::TaskQueues,
         ["namespaces", _, "worker-deployments", ..] => Place::WorkerDeployments,

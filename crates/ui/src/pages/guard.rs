@@ -1,16 +1,16 @@
 //! What happens before each page: it learns who the visitor is, and refuses forged forms.
 
+use crate::kit::account::Account;
+use crate::kit::api::sign_in::SignedIn;
+use crate::kit::api::{Failure, Server};
+use crate::kit::forgery::{has_token, is_same_origin};
+use crate::kit::view::View;
 use axum::RequestExt;
 use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use proto::steadfast::api::v1::DescribeCallerRequest;
-use ui_kit::account::Account;
-use ui_kit::api::sign_in::SignedIn;
-use ui_kit::api::{Failure, Server};
-use ui_kit::forgery::{has_token, is_same_origin};
-use ui_kit::view::View;
 
 use crate::routes::Guarded;
 

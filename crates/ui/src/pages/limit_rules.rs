@@ -1,18 +1,18 @@
 //! Limits per key for workflows and activities (docs/guides/limits-per-key.md).
 
+use crate::kit::account::{READ, WRITE};
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::{name, none};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{number, span, span_text};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::limit_rule::Subject;
 use proto::steadfast::api::v1::{
     DeleteLimitRuleRequest, LimitRule, ListLimitRulesRequest, SetLimitRuleRequest,
 };
-use ui_kit::account::{READ, WRITE};
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::{name, none};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{number, span, span_text};
 
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
@@ -51,10 +51,10 @@ fn row(path: &str, rule: &LimitRule) -> Markup {
             td.all { b { (name::shown(&rule.name, 200)) } }
             td.all {
                 (if rule.subject() == Subject::Workflows { "workflows" } else { "activities" })
-                @if !rule.r#type.is_empty() { " of the type " code { (prose::cut(&rule.r#type, 100)) } }
-                @if !rule.task_queue.is_empty() { " on " code { (prose::cut(&rule.task_queue, 100)) } }
+                @if !rule.r#type.is_empty() { " of the type " code { (text::cut(&rule.r#type, 100)) } }
+                @if !rule.task_queue.is_empty() { " on " code { (text::cut(&rule.task_queue, 100)) } }
             }
-            td.all { @if rule.key.is_empty() { "the fairness key" } @else { code { (prose::cut(&rule.key, 200)) } } }
+            td.all { @if rule.key.is_empty() { "the fairness key" } @else { code { (text::cut(&rule.key, 200)) } } }
             td.all {
                 @if rule.concurrency > 0 { div { (number(rule.concurrency.into())) " at a time" } }
                 @if rule.rate > 0 { div { (number(rule.rate.into())) " in " (period(rule).unwrap_or_else(|| "1 s".to_owned())) } }

@@ -35,12 +35,12 @@ mod workflows;
 
 use std::sync::Arc;
 
+use crate::kit::account::{Need, READ};
+use crate::kit::api::Server;
+use crate::kit::view::View;
 use axum::middleware::from_fn_with_state;
 use axum::response::Redirect;
 use axum::{Extension, Router};
-use ui_kit::account::{Need, READ};
-use ui_kit::api::Server;
-use ui_kit::view::View;
 
 use crate::assets;
 use crate::routes::Routes;

@@ -2,6 +2,13 @@
 
 mod callers;
 
+use crate::kit::account::SERVER_ADMIN;
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::{name, none, payload};
+use crate::kit::listing::{from_hex, next_page};
+use crate::kit::view::{View, segment};
+use crate::kit::words::time;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::temporal::api::nexus::v1::endpoint_target::{External, Variant, Worker};
@@ -10,13 +17,6 @@ use proto::temporal::api::operatorservice::v1::{
     CreateNexusEndpointRequest, DeleteNexusEndpointRequest, GetNexusEndpointRequest,
     ListNexusEndpointsRequest, UpdateNexusEndpointRequest,
 };
-use ui_kit::account::SERVER_ADMIN;
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::{name, none, payload};
-use ui_kit::listing::{from_hex, next_page};
-use ui_kit::view::{View, segment};
-use ui_kit::words::time;
 
 use crate::frame::{Page, Place};
 use crate::routes::Routes;

@@ -4,6 +4,12 @@ pub(super) mod sites;
 
 use std::time::Duration;
 
+use crate::kit::account::SERVER_READ;
+use crate::kit::api::Failure;
+use crate::kit::component::problem::advice;
+use crate::kit::component::{icon, level_icon, runbook};
+use crate::kit::view::View;
+use crate::kit::words::{counted, size, span, span_text, time};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
@@ -11,18 +17,12 @@ use proto::steadfast::api::v1::{
     DescribeClusterResponse, Level, Replication,
 };
 use runbooks::Runbook;
-use ui_kit::account::SERVER_READ;
-use ui_kit::api::Failure;
-use ui_kit::component::problem::advice;
-use ui_kit::component::{icon, level_icon, runbook};
-use ui_kit::view::View;
-use ui_kit::words::{counted, size, span, span_text, time};
 
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
 
 const EVENTS_MAX: usize = 30;
-/// Shards move a few at a time. Steps within so many seconds are one event.
+/// Shards move a few at a time. Steps within this many seconds are one event.
 const SAME_MOVE_S: i64 = 10;
 
 pub(crate) fn routes() -> Routes {

@@ -2,6 +2,14 @@
 
 mod other_kinds;
 
+use crate::kit::account::READ;
+use crate::kit::api::Failure;
+use crate::kit::component::chart::{Event, Line, axis, bars, line};
+use crate::kit::component::first_steps::{FirstSteps, Template};
+use crate::kit::component::{level_icon, name, problem, workflows_address};
+use crate::kit::listing::filter::quoted;
+use crate::kit::view::View;
+use crate::kit::words::{counted, number, span, span_text, time};
 use axum::response::Response;
 use futures_util::future::join4;
 use jiff::{SignedDuration, Timestamp};
@@ -15,14 +23,6 @@ use proto::temporal::api::workflowservice::v1::{
     ListActivityExecutionsRequest, ListWorkerDeploymentsRequest, ListWorkflowExecutionsRequest,
 };
 use runbooks::Runbook;
-use ui_kit::account::READ;
-use ui_kit::api::Failure;
-use ui_kit::component::chart::{Event, Line, axis, bars, line};
-use ui_kit::component::first_steps::{FirstSteps, Template};
-use ui_kit::component::{level_icon, name, problem, workflows_address};
-use ui_kit::listing::filter::quoted;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number, span, span_text, time};
 
 use self::other_kinds::OtherKinds;
 use super::storage;

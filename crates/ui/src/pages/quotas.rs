@@ -1,16 +1,16 @@
 //! Quotas with their usage, and the form that changes one.
 
+use crate::kit::account::{EVERYWHERE, READ, SERVER_ADMIN, SERVER_READ};
+use crate::kit::api::Failure;
+use crate::kit::component::chart::{bar, warning};
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::{none, runbook};
+use crate::kit::view::{View, encoded};
+use crate::kit::words::{number, time};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ListQuotasRequest, Quota, QuotaStatus, SetQuotaRequest};
 use runbooks::Runbook;
-use ui_kit::account::{EVERYWHERE, READ, SERVER_ADMIN, SERVER_READ};
-use ui_kit::api::Failure;
-use ui_kit::component::chart::{bar, warning};
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::{none, runbook};
-use ui_kit::view::{View, encoded};
-use ui_kit::words::{number, time};
 
 use crate::frame::{Page, Place};
 use crate::routes::Routes;

@@ -1,14 +1,14 @@
 //! The visitor may not do this: who they are, which role they have, which one is needed, and who can help.
 
+use crate::kit::account::{Account, Need};
+use crate::kit::api::Failure;
+use crate::kit::component::failed_call::full_stop;
+use crate::kit::component::role::grants;
+use crate::kit::component::{coloured_icon, icon};
+use crate::kit::view::{View, namespace_of};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
-use ui_kit::account::{Account, Need};
-use ui_kit::api::Failure;
-use ui_kit::component::failed_call::full_stop;
-use ui_kit::component::role::grants;
-use ui_kit::component::{coloured_icon, icon};
-use ui_kit::view::{View, namespace_of};
 
 use super::sign_in;
 use crate::frame::{Page, Place};

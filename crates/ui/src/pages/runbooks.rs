@@ -1,12 +1,12 @@
 //! The runbooks as pages: what do I do about this problem?
 
+use crate::kit::account::Need;
+use crate::kit::component::code_block;
+use crate::kit::view::View;
 use axum::response::Response;
 use maud::{Markup, PreEscaped, html};
 use pulldown_cmark::{Alignment, Event, Options, Parser, Tag, TagEnd};
 use runbooks::{Runbook, WHY_IS_IT_STUCK, title};
-use ui_kit::account::Need;
-use ui_kit::component::code_block;
-use ui_kit::view::View;
 
 use super::failed_call::unknown;
 use crate::frame::{Page, Place};

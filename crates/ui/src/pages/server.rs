@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
+use crate::kit::account::SERVER_READ;
+use crate::kit::api::Failure;
+use crate::kit::component::chart::bar;
+use crate::kit::component::{icon, runbook};
+use crate::kit::view::View;
+use crate::kit::words::{size, span, span_text, time};
 use axum::response::Response;
 use maud::html;
 use proto::steadfast::api::v1::{DescribeServerRequest, DescribeServerResponse};
 use proto::temporal::api::workflowservice::v1::GetClusterInfoRequest;
 use runbooks::Runbook;
-use ui_kit::account::SERVER_READ;
-use ui_kit::api::Failure;
-use ui_kit::component::chart::bar;
-use ui_kit::component::{icon, runbook};
-use ui_kit::view::View;
-use ui_kit::words::{size, span, span_text, time};
 
 use crate::frame::{Page, Place};
 use crate::routes::Routes;

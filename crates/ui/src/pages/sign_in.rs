@@ -1,15 +1,15 @@
 //! Sign-in with single sign-on, a password or an API key, and sign-out (docs/operate/sign-in.md).
 
+use crate::kit::account::Need;
+use crate::kit::api::Failure;
+use crate::kit::api::sign_in::{Onward, Proof, SSO_CALLBACK, SsoAnswer, has_bearer_token};
+use crate::kit::component::form::Typed;
+use crate::kit::values::Values;
+use crate::kit::view::{View, decoded};
 use axum::http::StatusCode;
 use axum::http::header::{SET_COOKIE, WWW_AUTHENTICATE};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use maud::html;
-use ui_kit::account::Need;
-use ui_kit::api::Failure;
-use ui_kit::api::sign_in::{Onward, Proof, SSO_CALLBACK, SsoAnswer, has_bearer_token};
-use ui_kit::component::form::Typed;
-use ui_kit::values::Values;
-use ui_kit::view::{View, decoded};
 
 use crate::frame::plain;
 use crate::routes::Routes;
@@ -83,7 +83,7 @@ fn form(view: &View, typed: &Typed) -> Response {
     let has_sso = view.sign_in().is_some_and(|sign_in| sign_in.has_sso());
     let main = html! {
         h1 { "Sign in" }
-        @if next != "/" { p.soft { "to continue to " span.id { (prose::cut(&wanted, 60)) } } }
+        @if next != "/" { p.soft { "to continue to " span.id { (text::cut(&wanted, 60)) } } }
         @if typed.has("signed-out") { p.note role="status" { "You have signed out." } }
         (typed.problem())
         @if has_sso {

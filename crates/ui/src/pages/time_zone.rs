@@ -1,12 +1,12 @@
 //! The zone of all times on all pages. By default, it is that of the browser, which the script sets.
 
+use crate::kit::account::Need;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::view::{View, encoded};
 use axum::http::header::SET_COOKIE;
 use axum::response::{IntoResponse, Redirect, Response};
 use jiff::tz::{TimeZone, db};
 use maud::html;
-use ui_kit::account::Need;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::view::{View, encoded};
 
 use crate::frame::{Page, Place};
 use crate::routes::Routes;

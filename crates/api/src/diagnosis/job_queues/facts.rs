@@ -1,6 +1,6 @@
 //! Reads what the rules must know about one queue.
 
-use engine::explain::Surroundings;
+use engine::explain::ExplainContext;
 use engine::explain::job::{FAILURES_COUNT_FOR, JobQueue, Suspicion, Workers};
 use engine::jobs::api::operation::Kind;
 use engine::jobs::api::{
@@ -14,7 +14,7 @@ use proto::Request as _;
 use proto::steadfast::api::v1::{JobsResponse, ReadJobsRequest};
 
 use crate::WireError;
-use crate::diagnosis::surroundings::Around;
+use crate::diagnosis::context::Diagnosis;
 
 /// How many of the active jobs are read at each end of their line.
 const ACTIVE_MAX: u32 = 25;
@@ -64,14 +64,14 @@ fn operation(queue: &str, kind: Kind) -> Operation {
     Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() }
 }
 
-impl Around<'_> {
+impl Diagnosis<'_> {
     /// Reads what the rules for these signs need.
     pub(super) async fn job_queue(
         self,
         described: Queue,
         signs: Suspicion,
         effort: Effort,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Result<JobQueue, WireError> {
         let name = &described.name.clone();
         let mut queue = match signs.workers {
@@ -101,11 +101,11 @@ impl Around<'_> {
     }
 
     /// Reads what the explanation of one job needs of its queue.
-    pub(super) async fn around_job(
+    pub(super) async fn queue_of_job(
         self,
         described: Queue,
         job: &Job,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Result<JobQueue, WireError> {
         if job.finished_at.is_some() || job.state() == JobState::WaitingChildren {
             return Ok(JobQueue { described, ..JobQueue::default() });
@@ -149,7 +149,7 @@ impl Around<'_> {
     }
 
     /// Only the node of the queue knows them, and a call of the API finds that node.
-    async fn connected_workers(self, queue: &str) -> Option<Workers> {
+    pub(in crate::diagnosis) async fn connected_workers(self, queue: &str) -> Option<Workers> {
         let batch = Batch {
             operations: vec![operation(queue, Kind::Clients(Nothing {}))],
             ..Batch::default()

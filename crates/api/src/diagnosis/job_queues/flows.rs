@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::explain::Surroundings;
+use engine::explain::ExplainContext;
 use engine::explain::job::{Chain, JobQueue, Member, of_job};
 use engine::jobs::api::operation::Kind;
 use engine::jobs::api::{
@@ -13,7 +13,7 @@ use engine::jobs::set_of;
 
 use super::facts::Effort;
 use crate::WireError;
-use crate::diagnosis::surroundings::Around;
+use crate::diagnosis::context::Diagnosis;
 
 /// How many descendants are read for each parent of a queue, and in each generation of all parents, as a share of the effort.
 const PARENTS_SHARE: usize = 5;
@@ -35,13 +35,13 @@ struct Walked {
     ends: Vec<Member>,
 }
 
-impl Around<'_> {
+impl Diagnosis<'_> {
     /// The descendant that a job waits for, or that has failed it.
     pub(super) async fn chain_of(
         self,
         queue: &str,
         job: &Job,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Result<Option<Chain>, WireError> {
         if job.state() != JobState::WaitingChildren {
             return Ok(self.cause_of(queue, job).await?.map(|end| failed(end, server)));
@@ -55,7 +55,7 @@ impl Around<'_> {
         self,
         queue: &str,
         effort: Effort,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Result<Vec<(Job, Chain)>, WireError> {
         let limit = (effort.descendants / PARENTS_SHARE).max(1).try_into().unwrap_or(u32::MAX);
         let list = List {
@@ -131,7 +131,7 @@ impl Around<'_> {
         self,
         walked: Vec<Walked>,
         effort: Effort,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Result<Vec<(Job, Chain)>, WireError> {
         let (mut chains, mut explained) = (Vec::new(), BTreeSet::new());
         let mut is_traced = false;
@@ -156,7 +156,7 @@ impl Around<'_> {
                 {
                     let described: Queue =
                         read!(self, &end.queue, Kind::Describe(Nothing {}) => Queue);
-                    let queue = self.around_job(described, &end.job, server).await?;
+                    let queue = self.queue_of_job(described, &end.job, server).await?;
                     found.push(Chain { why: of_job(&end.job, &queue, None, server), end });
                 }
             }
@@ -193,7 +193,7 @@ impl Around<'_> {
 }
 
 /// The explanation of a failed job needs nothing of its queue but the name.
-fn failed(end: Member, server: &Surroundings) -> Chain {
+fn failed(end: Member, server: &ExplainContext) -> Chain {
     let queue = JobQueue {
         described: Queue { name: end.queue.clone(), ..Queue::default() },
         ..JobQueue::default()

@@ -4,8 +4,8 @@
 
 /// Reads from the store, and takes the outcome out of this variant.
 macro_rules! read {
-    ($around:expr, $queue:expr, $kind:expr => $outcome:ident) => {
-        match $around.read_jobs($queue, $kind).await? {
+    ($diagnosis:expr, $queue:expr, $kind:expr => $outcome:ident) => {
+        match $diagnosis.read_jobs($queue, $kind).await? {
             Some(engine::jobs::api::outcome::Kind::$outcome(found)) => found,
             _ => Default::default(),
         }
@@ -19,7 +19,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use engine::explain::job::{JobQueue, Suspicion, of_job, of_queue, problems, suspicion};
-use engine::explain::{NEGLECTED_AFTER, Surroundings};
+use engine::explain::{ExplainContext, NEGLECTED_AFTER};
 use engine::jobs::api::operation::Kind;
 use engine::jobs::api::{Get, Job, JobKey, Nothing, Queue};
 use engine::values::time::Timestamp;
@@ -27,7 +27,7 @@ use futures_util::future::try_join_all;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Problem};
 
 use self::facts::{Effort, failure_count};
-use super::surroundings::Around;
+use super::context::Diagnosis;
 use crate::WireError;
 
 /// How many jobs of one workflow are explained.
@@ -44,7 +44,7 @@ pub(crate) struct JobProblems {
     pub changes_at: Option<Timestamp>,
 }
 
-impl Around<'_> {
+impl Diagnosis<'_> {
     /// Explains a job, or its queue if `key` has no id.
     ///
     /// # Errors
@@ -52,7 +52,7 @@ impl Around<'_> {
     pub(crate) async fn job(
         self,
         key: &JobKey,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Result<Explanation, WireError> {
         let JobKey { queue: name, id } = key;
         let described: Queue = read!(self, name, Kind::Describe(Nothing {}) => Queue);
@@ -62,24 +62,24 @@ impl Around<'_> {
         if id.is_empty() {
             let (signs, _) = suspicion(&described, server.now);
             let signs = Suspicion { workers: true, schedulers: described.schedulers > 0, ..signs };
-            return Ok(of_queue(
-                &self.job_queue(described, signs, Effort::FULL, server).await?,
-                server,
-            ));
+            let recurring = self.recurring_in(&described).await?;
+            let why =
+                of_queue(&self.job_queue(described, signs, Effort::FULL, server).await?, server);
+            return Ok(recurring.iter().fold(why, |why, work| work.add_to(why)));
         }
         let get = Get { ids: vec![id.clone()], is_brief: false };
         let job: Option<Job> = read!(self, name, Kind::Get(get) => Jobs).jobs.pop();
         let job = job
             .ok_or_else(|| WireError::not_found(format!("the job queue {name} has no job {id}")))?;
         let chain = self.chain_of(name, &job, server).await?;
-        Ok(of_job(&job, &self.around_job(described, &job, server).await?, chain.as_ref(), server))
+        Ok(of_job(&job, &self.queue_of_job(described, &job, server).await?, chain.as_ref(), server))
     }
 
     /// Explains the first of these jobs, by their ids. A job that is gone or cannot be read is missing.
     pub(crate) async fn jobs(
         self,
         keys: Vec<&JobKey>,
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> BTreeMap<String, Explanation> {
         let mut explained = BTreeMap::new();
         for key in keys.into_iter().take(JOBS_MAX) {
@@ -96,7 +96,7 @@ impl Around<'_> {
         self,
         queue: &str,
         jobs: &[(String, bool)],
-        server: &Surroundings,
+        server: &ExplainContext,
     ) -> Result<Vec<String>, WireError> {
         let described: Queue = read!(self, queue, Kind::Describe(Nothing {}) => Queue);
         let signs = Suspicion { workers: true, limits: true, ..Suspicion::default() };
@@ -128,7 +128,7 @@ impl Around<'_> {
     /// Errors of the store.
     pub(crate) async fn job_problems(
         self,
-        server: &Surroundings,
+        server: &ExplainContext,
         max: usize,
     ) -> Result<JobProblems, WireError> {
         let (mut suspects, mut changes_at) = (Vec::new(), None::<Timestamp>);

@@ -76,7 +76,7 @@ impl Handler {
         request: StartOperationRequest,
         timeout: Duration,
     ) -> Result<Payload, WireError> {
-        let frontend = self.0.upgrade().ok_or_else(base::error::CallError::stopping)?;
+        let frontend = self.0.upgrade().ok_or_else(rpc::error::CallError::stopping)?;
         let input = request.payload.unwrap_or_default();
         let operation = Operation::new(frontend, caller, request.request_id, timeout);
         match (request.service.as_str(), request.operation.as_str()) {

@@ -110,7 +110,7 @@ impl Chain {
         }
     }
 
-    /// Whether an open run is part of the stream for sure. It is the current one, so this needs no look at another.
+    /// Whether an open run is part of the stream for sure. It is the current one, so no other run must be read.
     pub(super) fn surely_has(&self, head: &Head) -> bool {
         head.is_open
             && self.named.is_none_or(|named| named == head.run.id || named == head.first_run)

@@ -11,7 +11,7 @@ use super::CONTENT_TYPE;
 use super::chain::Chain;
 use super::follower::follow;
 use super::followers::Known;
-use super::read::{PATIENCE, news};
+use super::read::{FOLLOWER_TIMEOUT, news};
 use crate::{Frontend, WireError};
 
 /// How many pages of a history a list searches for a sign of the library.
@@ -70,7 +70,7 @@ async fn info(
 ) -> Result<own::StreamInfo, WireError> {
     let mut known = follow(chain, seen);
     let is_there = |known: &Known| known.is_ready && known.head.seq >= seen.seq && is_enough(known);
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + FOLLOWER_TIMEOUT;
     while !is_there(&known.borrow_and_update()) {
         if !news(&mut known, until).await? {
             return Err(WireError::unavailable(

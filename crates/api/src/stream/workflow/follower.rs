@@ -22,7 +22,7 @@ use super::chain::Chain;
 use super::followers::{Known, Seat};
 use crate::WireError;
 
-/// How often a follower looks whether it still has readers. It outlasts the pause between two calls of a reader.
+/// How often a follower checks whether it still has readers. It outlasts the pause between two calls of a reader.
 const IDLE_CHECK: Duration = Duration::from_secs(3);
 /// How long a follower waits for the end of a poll, before it sends the same one again.
 const POLL_WAIT: Duration = Duration::from_secs(10);
@@ -50,10 +50,10 @@ async fn run(seat: Seat) {
     known.send_modify(|known| known.failure = ended.err());
 }
 
-/// A look at the run's state.
+/// What a follower reads from the run's state.
 type Seen = (Head, Vec<Arc<HistoryEvent>>);
 
-fn look(state: &State) -> Seen {
+fn extract(state: &State) -> Seen {
     (Head::of(state), buffered_batches(state))
 }
 
@@ -107,7 +107,7 @@ impl Follower {
     async fn catch_up(&mut self) -> Result<(), WireError> {
         let Chain { frontend, namespace, workflow_id, .. } = &self.seat.chain;
         let (id, run_id) = (Arc::clone(workflow_id), Some(self.seat.run_id()));
-        let seen = frontend.node.shards.read(namespace, id, run_id, look).await?;
+        let seen = frontend.node.shards.read(namespace, id, run_id, extract).await?;
         self.take(seen).await
     }
 
@@ -226,5 +226,5 @@ async fn send(chain: &Chain, run_id: Uuid, poll: Poll) {
 async fn next_record(chain: &Chain, head: Head, until: Instant) -> Result<Option<Seen>, CallError> {
     let (shards, id) = (&chain.frontend.node.shards, Arc::clone(&chain.workflow_id));
     let when = When::RecordsAfter(head.seq);
-    shards.read_when(&chain.namespace, id, Some(head.run.id), when, until, look).await
+    shards.read_when(&chain.namespace, id, Some(head.run.id), when, until, extract).await
 }

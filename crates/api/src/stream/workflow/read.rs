@@ -23,7 +23,7 @@ const RUNS_MAX: usize = 16;
 /// How many pages of the history, or answers of a worker, one call fetches for itself.
 const FETCHES_MAX: usize = 3;
 /// How long a call waits for a follower that is busy, also if it does not wait for new entries.
-pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(20);
 /// The answer must be sent this long before the client gives up.
 const MARGIN: Duration = Duration::from_millis(200);
 
@@ -47,7 +47,7 @@ pub(crate) async fn read(call: Call<own::ReadStreamRequest>) -> Result<Response,
         chain,
         size: PageSize::new(request.entries_max, request.bytes_max),
         wait_until: frontend.waits_until(&metadata).min(Instant::now() + wait),
-        patient_until: patient_until(&metadata),
+        follower_deadline: follower_deadline(&metadata),
         notice: String::new(),
         next_offset: if request.offset.is_empty() { "-1".to_owned() } else { request.offset },
     };
@@ -63,8 +63,8 @@ pub(crate) async fn read(call: Call<own::ReadStreamRequest>) -> Result<Response,
     Ok(reader.nothing())
 }
 
-fn patient_until(metadata: &Metadata) -> Instant {
-    let until = Instant::now() + PATIENCE;
+fn follower_deadline(metadata: &Metadata) -> Instant {
+    let until = Instant::now() + FOLLOWER_TIMEOUT;
     metadata.deadline.map_or(until, |at| until.min(at.checked_sub(MARGIN).unwrap_or(at)))
 }
 
@@ -89,15 +89,15 @@ struct Reader {
     chain: Chain,
     size: PageSize,
     wait_until: Instant,
-    patient_until: Instant,
+    follower_deadline: Instant,
     /// About the runs that the call has read.
     notice: String,
     /// Where the next call begins if this one gets no further.
     next_offset: String,
 }
 
-/// What a reader has seen in one look at the log.
-struct Look {
+/// What a reader sees of the log at one moment.
+struct Snapshot {
     page: Page,
     head: Head,
     notice: String,
@@ -146,7 +146,7 @@ impl Reader {
         {
             return Ok((Response { entries: vec![mark], ..self.nothing() }, None));
         }
-        let Some(Look { page, head, notice, is_at_end }) =
+        let Some(Snapshot { page, head, notice, is_at_end }) =
             self.wait_for_page(&mut known, from).await?
         else {
             return Ok((self.nothing(), None));
@@ -177,7 +177,7 @@ impl Reader {
             known.is_ready && known.head.seq >= seen.seq && knows_end
         };
         while !is_there(&known.borrow_and_update()) {
-            if !news(known, self.patient_until).await? {
+            if !news(known, self.follower_deadline).await? {
                 return Ok(None);
             }
         }
@@ -199,24 +199,24 @@ impl Reader {
         &self,
         known: &mut watch::Receiver<Known>,
         from: Position,
-    ) -> Result<Option<Look>, WireError> {
+    ) -> Result<Option<Snapshot>, WireError> {
         let (mut fetched, mut fetches, mut first_notice) = (Fetched::default(), 0, None);
         loop {
-            let look = self.look(&known.borrow_and_update(), from, &fetched);
-            let is_missing = matches!(look.page.rest, Rest::InHistory(_) | Rest::WithWorker(_));
-            if is_missing && fetches < FETCHES_MAX && Instant::now() < self.patient_until {
-                self.fetch(look.head.run.id, look.page.rest, &mut fetched).await?;
+            let snapshot = self.snapshot(&known.borrow_and_update(), from, &fetched);
+            let is_missing = matches!(snapshot.page.rest, Rest::InHistory(_) | Rest::WithWorker(_));
+            if is_missing && fetches < FETCHES_MAX && Instant::now() < self.follower_deadline {
+                self.fetch(snapshot.head.run.id, snapshot.page.rest, &mut fetched).await?;
                 fetches += 1;
                 continue;
             }
-            let first_notice = first_notice.get_or_insert_with(|| look.notice.clone());
-            let has_news = !look.page.entries.is_empty()
-                || look.page.has_lost_items()
-                || (!look.notice.is_empty() && look.notice != *first_notice);
-            let until = if look.is_at_end { self.wait_until } else { self.patient_until };
-            let has_ended = look.is_at_end && !look.head.is_open;
+            let first_notice = first_notice.get_or_insert_with(|| snapshot.notice.clone());
+            let has_news = !snapshot.page.entries.is_empty()
+                || snapshot.page.has_lost_items()
+                || (!snapshot.notice.is_empty() && snapshot.notice != *first_notice);
+            let until = if snapshot.is_at_end { self.wait_until } else { self.follower_deadline };
+            let has_ended = snapshot.is_at_end && !snapshot.head.is_open;
             if has_news || has_ended || is_missing || Instant::now() >= until {
-                return Ok(Some(look));
+                return Ok(Some(snapshot));
             }
             if news(known, until).await.is_err() {
                 return Ok(None);
@@ -224,12 +224,12 @@ impl Reader {
         }
     }
 
-    fn look(&self, known: &Known, from: Position, fetched: &Fetched) -> Look {
+    fn snapshot(&self, known: &Known, from: Position, fetched: &Fetched) -> Snapshot {
         let Known { log, head, .. } = known;
         let page = log.page(head, from, self.size, known.held, fetched);
         let is_complete = if head.is_open { !known.is_beginning } else { known.is_settled };
         let is_at_end = page.rest == Rest::Nothing && is_complete;
-        Look { notice: log.notice(&page, known.is_silent), page, head: *head, is_at_end }
+        Snapshot { notice: log.notice(&page, known.is_silent), page, head: *head, is_at_end }
     }
 
     /// Gets items again that the follower no longer has in memory.
@@ -245,7 +245,7 @@ impl Reader {
             let Chain { frontend, namespace, workflow_id, .. } = &self.chain;
             let query = items_query(offset);
             let result = frontend.node.peek(namespace, workflow_id, run_id, query);
-            if let Ok(result) = timeout_at(self.patient_until, result).await {
+            if let Ok(result) = timeout_at(self.follower_deadline, result).await {
                 fetched.take_answer(offset, result.as_ref());
             }
         }

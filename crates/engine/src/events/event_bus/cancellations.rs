@@ -106,7 +106,7 @@ impl Transaction<'_> {
         }
         let next = runs.last().map(|(last, _)| after(last)).unwrap_or_default();
         self.set_timer(
-            if next.is_empty() { later(self.time(), self.around.retention) } else { self.time() },
+            if next.is_empty() { later(self.time(), self.context.retention) } else { self.time() },
             key,
         );
         self.put(key.clone(), &Cancellation { cancellation, next });

@@ -1,39 +1,42 @@
 //! Functions that a cron expression triggers. Each expression has a row and a timer, until its function no longer has it.
 
 use bytes::Bytes;
-use serde_json::json;
 
 use super::keys;
 use super::keys::Table;
+use super::rerun::REQUEST_ID_TIME;
 use super::transaction::{Decided, Transaction, later};
+use crate::events::functions::Event;
 use crate::events::functions::config::CronTrigger;
-use crate::events::functions::event::TIMER;
-use crate::events::functions::{Event, Function};
+use crate::owned_rows::key::number_at;
 use crate::values::formats::event_bus::Cron;
+use crate::values::formats::functions::Start;
+use crate::values::ids::Now;
+use crate::values::recurring::{self, CLOCK_WAIT_MAX};
+use crate::values::steady_time::until_wall_shows;
 use crate::values::time::Timestamp;
 
-/// A time in whole seconds, such as `2026-01-01T09:00:00Z`.
-fn text(time: i64) -> String {
-    format!("{:.0}", jiff::Timestamp::from_nanosecond(time.into()).unwrap_or_default())
-}
+const CAUGHT_UP: &str = "one late run has caught up, as after an outage of the server";
 
 impl Transaction<'_> {
     /// Sets the timers that a function does not have yet.
-    pub(super) fn add_crons(&mut self, function: &Function) -> Decided {
-        for trigger in &function.crons {
-            let key = Table::Crons.row(keys::digest(&[&function.id, &trigger.text]));
+    pub(super) fn register_crons(&mut self, function_id: &str) -> Decided {
+        let context = self.context;
+        for trigger in context.catalog.function(function_id).into_iter().flat_map(|it| &it.crons) {
+            let key = keys::cron(function_id, &trigger.text);
             if self.get::<Cron>(&key)?.is_none() {
-                self.plan(key, &function.id, trigger, self.now.wall().0);
+                self.plan(key, function_id, trigger, self.now.wall().0);
             }
         }
-        Ok(())
+        self.renew_health(function_id)
     }
 
     /// A cron names times of day, so `after` and `next` are times of the wall clock.
     fn plan(&mut self, key: Bytes, function_id: &str, trigger: &CronTrigger, after: i64) {
         let Some(next) = trigger.cron.next_after(after) else { return self.remove(key) };
         let jitter = trigger.jitter.mul_f64(self.now.fraction());
-        self.set_timer(later(later(next, jitter), self.now.ahead), &key);
+        let rest = Timestamp(next).after(jitter).since(self.now.wall());
+        self.set_timer(later(self.now.time.0, until_wall_shows(rest, self.now.ahead)), &key);
         let (function_id, cron) = (function_id.to_owned(), trigger.text.clone());
         self.put(key, &Cron { function_id, cron, next, jitter: later(0, jitter) });
     }
@@ -41,21 +44,63 @@ impl Transaction<'_> {
     /// Of the times that have passed while the server was down, only the first gets a run.
     pub(super) fn fire_cron(&mut self, key: &Bytes) -> Decided {
         let Some(Cron { function_id, cron, next, jitter }) = self.get(key)? else { return Ok(()) };
-        let around = self.around;
-        let function = around.catalog.function(&function_id);
+        self.renew_health(&function_id)?;
+        let context = self.context;
+        let function = context.catalog.function(&function_id);
         let Some(trigger) = function
             .and_then(|function| function.crons.iter().find(|trigger| trigger.text == cron))
         else {
             self.remove(key.clone());
             return Ok(());
         };
-        let fire_at = next.saturating_add(jitter);
-        let data = json!({"cron": cron, "scheduledAt": text(next), "fireAt": text(fire_at)});
-        let event =
-            Event::internal(TIMER, data.to_string().as_bytes(), Timestamp(fire_at), self.now);
+        let event = Event::of_cron(&function_id, &cron, next, jitter, self.now);
         // Each try of this transaction draws another id. To look for a repeat of it would miss rows for ever.
-        self.store(Event { function_id: function_id.clone(), ..event })?;
-        self.plan(key.clone(), &function_id, trigger, next.max(self.now.wall().0));
+        self.store(event)?;
+        let now = goes_on_from(trigger, next, self.now.wall());
+        if let Some(skipped) = recurring::skipped(&trigger.cron, next, now + 1, CAUGHT_UP) {
+            self.note_skipped(&function_id, skipped)?;
+        }
+        self.plan(key.clone(), &function_id, trigger, now);
         Ok(())
     }
+
+    /// Starts a run as if the first cron were due at `time`, and returns its id. As for a rerun, only a singleton can refuse that.
+    pub(super) fn run_cron(
+        &mut self,
+        function_id: &str,
+        request_id: &str,
+        time: Timestamp,
+    ) -> Decided<Option<String>> {
+        let digest = keys::digest(&["cron", function_id, request_id]);
+        let (request, context) = (Table::Reruns.row(digest), self.context);
+        if let Some(run_id) = self.get::<String>(&request)? {
+            return Ok(Some(run_id));
+        }
+        let Some(function) = context.catalog.function(function_id) else { return Ok(None) };
+        let Some(trigger) = function.crons.first() else { return Ok(None) };
+        // Each try must make the same event, because the keys of flow control may depend on it.
+        let mut asked = Now { time, seed: number_at(&digest, 0), ..*self.now };
+        let mut event = Event::of_cron(function_id, &trigger.text, time.0, 0, &mut asked);
+        let parsed = event.parsed();
+        if let Some(row) = self.singleton_row(function, &parsed)
+            && self.rows.get(&row)?.is_some()
+        {
+            return Ok(None);
+        }
+        event.is_manual = true;
+        event.time = self.store(event.clone())?.time;
+        let start = Start { events: vec![event], ..Start::default() };
+        let Some(run_id) = self.start_run(function, start, &parsed)? else { return Ok(None) };
+        self.set_timer(later(self.time(), REQUEST_ID_TIME), &request);
+        self.put(request, &run_id);
+        Ok(Some(run_id))
+    }
+}
+
+/// The time after which a cron is due again. If the clock was set back, `fired` lies ahead. Like a
+/// schedule, the cron waits for the clock, unless that takes long and leaves out other due times.
+fn goes_on_from(trigger: &CronTrigger, fired: i64, wall: Timestamp) -> i64 {
+    let would_stand_still = Timestamp(fired).since(wall) > CLOCK_WAIT_MAX
+        && trigger.cron.next_after(wall.0).is_some_and(|next| next < fired);
+    if would_stand_still { wall.0 } else { fired.max(wall.0) }
 }

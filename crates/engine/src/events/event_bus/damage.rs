@@ -32,8 +32,8 @@ impl Transaction<'_> {
                 false,
             )?;
         }
-        let around = self.around;
-        let mut functions = around.catalog.functions();
+        let context = self.context;
+        let mut functions = context.catalog.functions();
         match functions.find(|function| keys::backlog(&function.id).range().contains(key)) {
             Some(function) => self.change_counts(&function.id, |counts| counts.paused -= 1),
             None => Ok(()),

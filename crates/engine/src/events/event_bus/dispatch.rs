@@ -12,14 +12,14 @@ use super::flow::{REPEAT, SAME_ID};
 use super::keys::Table;
 use super::transaction::{Decided, PAGE, Transaction, entry};
 use crate::events::functions::event::is_covered;
-use crate::events::functions::{Event, Expression, Function, Rule};
+use crate::events::functions::{Event, Expression, Function, Rule, RuleError};
 use crate::machine::{MessageAnswer, WorkflowTarget};
 use crate::values::formats::event_bus::{OutboxEntry, Position};
 
 const FUNCTIONS: u32 = 0;
 const RULES: u32 = 1;
 const FIRST_BUCKET: u32 = 2;
-/// A transaction begins no further receiver after so many uses of rows.
+/// A transaction begins no further receiver after this many uses of rows.
 const USES_MAX: usize = 8 * PAGE;
 
 impl Transaction<'_> {
@@ -27,17 +27,18 @@ impl Transaction<'_> {
     pub(super) fn dispatch(&mut self, event: &Event) -> Decided {
         self.moment = event.time;
         let parsed = LazyCell::new(|| event.parsed());
-        let (around, uses_max) = (self.around, self.rows.uses + USES_MAX);
+        let (context, uses_max) = (self.context, self.rows.uses + USES_MAX);
         let mut position = std::mem::take(&mut self.head.position);
         loop {
             let is_next = |name: &str| name.as_bytes() > &position.after[..];
             let served = match position.stage {
+                FUNCTIONS if event.is_manual => None,
                 FUNCTIONS if !event.function_id.is_empty() => {
                     self.invoke(event, &parsed)?;
                     None
                 }
                 FUNCTIONS => {
-                    let next = around
+                    let next = context
                         .catalog
                         .triggered_by(&event.name)
                         .find(|function| is_next(&function.id));
@@ -46,7 +47,7 @@ impl Transaction<'_> {
                     })
                     .transpose()?
                 }
-                RULES => around
+                RULES => context
                     .catalog
                     .rules_for(&event.name)
                     .find(|rule| is_next(&rule.given.name))
@@ -78,11 +79,10 @@ impl Transaction<'_> {
     }
 
     fn invoke(&mut self, event: &Event, parsed: &Value) -> Decided {
-        let around = self.around;
-        let Some(function) = around.catalog.function(&event.function_id) else {
+        let context = self.context;
+        let Some(function) = context.catalog.function(&event.function_id) else {
             let why = "no app has registered this function";
-            self.drop_event(&event.function_id, event, OutcomeKind::Failed, why);
-            return Ok(());
+            return self.drop_event(&event.function_id, event, OutcomeKind::Failed, why);
         };
         self.trigger(function, event, parsed)
     }
@@ -98,7 +98,7 @@ impl Transaction<'_> {
             return self.trigger(function, event, parsed);
         }
         if let Some(why) = results.into_iter().find_map(Result::err) {
-            self.drop_event(&function.id, event, OutcomeKind::Failed, &why);
+            self.drop_event(&function.id, event, OutcomeKind::Failed, &why.to_string())?;
         }
         Ok(())
     }
@@ -110,13 +110,13 @@ impl Transaction<'_> {
         let (receiver, only_starts) = (["rule", &rule.given.name], rule.given.signal.is_empty());
         let (kind, detail) = match matches {
             Ok(false) => return Ok(()),
-            Err(why) => (OutcomeKind::Failed, why),
+            Err(why) => (OutcomeKind::Failed, why.to_string()),
             Ok(true) if !event.repeat_of.is_empty() => (OutcomeKind::Skipped, REPEAT.to_owned()),
             Ok(true) if only_starts && self.has_started_for_id(receiver, event)? => {
                 (OutcomeKind::Skipped, SAME_ID.to_owned())
             }
             Ok(true) => match self.apply_rule(rule, event, parsed) {
-                Err(why) => (OutcomeKind::Failed, why),
+                Err(why) => (OutcomeKind::Failed, why.to_string()),
                 Ok(()) if only_starts => {
                     self.remember_start_for_id(receiver, event);
                     return Ok(());
@@ -129,12 +129,10 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// # Errors
-    /// Why the rule cannot make a message of this event.
-    fn apply_rule(&mut self, rule: &Rule, event: &Event, parsed: &Value) -> Result<(), String> {
+    fn apply_rule(&mut self, rule: &Rule, event: &Event, parsed: &Value) -> Result<(), RuleError> {
         // A workflow hands ids of this form on to its next runs, so that they recognise a repeat.
         let request_id = format!("{}:{}:0", self.now.uuid(), self.head.last_message + 1);
-        let (name, limits) = (&rule.given.name, self.around.limits);
+        let (name, limits) = (&rule.given.name, self.context.limits);
         let (workflow_id, message) =
             self.evaluate(|work| rule.message(event, parsed, request_id, limits, work))?;
         let entry = OutboxEntry {

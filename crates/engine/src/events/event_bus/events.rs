@@ -130,11 +130,11 @@ impl Transaction<'_> {
 
     /// When an event may be removed. A removal cannot be undone, so it waits while the clock is in doubt.
     pub(super) fn expires(&self, time: i64) -> i64 {
-        self.around.clock.certain_at(Timestamp(time), self.around.retention, Duration::ZERO).0
+        self.context.clock.certain_at(Timestamp(time), self.context.retention, Duration::ZERO).0
     }
 
     fn trim_after(&mut self, time: i64) {
-        let delay = (self.around.retention / 8).clamp(TRIM_DELAY.0, TRIM_DELAY.1);
+        let delay = (self.context.retention / 8).clamp(TRIM_DELAY.0, TRIM_DELAY.1);
         self.trim_at(later(self.expires(time), delay));
     }
 
@@ -146,7 +146,7 @@ impl Transaction<'_> {
 
     /// Never 0, which in the head means that it is not known.
     fn retention_ns(&self) -> i64 {
-        later(0, self.around.retention).max(1)
+        later(0, self.context.retention).max(1)
     }
 
     /// Moves the timer for old events to the present, if it may have been set for a longer retention.

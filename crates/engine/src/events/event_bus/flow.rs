@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use prose::cut;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
+use text::cut;
 
 use super::keys;
 use super::keys::Table;
@@ -43,7 +43,7 @@ impl Transaction<'_> {
             return self.batch(function, batch, event, parsed);
         }
         if let Some(why) = self.admit(function, event, parsed)? {
-            self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
+            self.drop_event(&function.id, event, OutcomeKind::Skipped, &why)?;
         } else if let Some(debounce) = &function.debounce {
             self.debounce(function, debounce, event, parsed)?;
         } else {
@@ -130,8 +130,7 @@ impl Transaction<'_> {
         parsed: &Value,
     ) -> Decided {
         if !event.repeat_of.is_empty() {
-            self.drop_event(&function.id, event, OutcomeKind::Skipped, REPEAT);
-            return Ok(());
+            return self.drop_event(&function.id, event, OutcomeKind::Skipped, REPEAT);
         }
         let key = self.key_of(&batch.key, parsed);
         let row = Table::Held.row(keys::digest(&["batch", &function.id, &key]));
@@ -178,8 +177,7 @@ impl Transaction<'_> {
         let deadline = match held?.zip(earlier?) {
             Some((_, earlier)) if event.millis() < earlier.millis() => {
                 let why = format!("debounce: the event {} has a later ts", earlier.id);
-                self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
-                return Ok(());
+                return self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
             }
             Some((held, earlier)) => {
                 self.clear_timer(held.due, &row);
@@ -188,7 +186,7 @@ impl Transaction<'_> {
                     &earlier,
                     OutcomeKind::Skipped,
                     &format!("debounce: the event {} has replaced it", event.id),
-                );
+                )?;
                 held.deadline
             }
             None => {
@@ -224,22 +222,17 @@ impl Transaction<'_> {
             *(if held.is_batch { &mut counts.batched } else { &mut counts.debounced }) -=
                 i64::from(held.count);
         })?;
-        let around = self.around;
-        match (around.catalog.function(&held.function_id), events.first().map(Event::parsed)) {
+        let context = self.context;
+        match (context.catalog.function(&held.function_id), events.first().map(Event::parsed)) {
             (Some(function), Some(parsed)) => {
                 let pending = PendingRun { events, ..PendingRun::default() };
                 self.start_in_turn(function, pending, &parsed)
             }
             _ => {
-                events.iter().for_each(|event| {
-                    self.drop_event(
-                        &held.function_id,
-                        event,
-                        OutcomeKind::Failed,
-                        "the app no longer has this function",
-                    )
-                });
-                Ok(())
+                let why = "the app no longer has this function";
+                events.iter().try_for_each(|event| {
+                    self.drop_event(&held.function_id, event, OutcomeKind::Failed, why)
+                })
             }
         }
     }

@@ -22,7 +22,7 @@ pub(super) const FIRST_CLAIM: u64 = 1;
 pub(super) enum Demand {
     /// Fewer holders than this.
     Permits(u32),
-    /// A pause between two passes. So many pauses may be made up for later.
+    /// A pause between two passes. This many pauses may be made up for later.
     Pace { pause: Duration, burst: u32 },
 }
 
@@ -150,7 +150,7 @@ impl Transaction<'_> {
         while let Some(next) = claim.next_gate() {
             let key = Table::Gates.row(&next.gate);
             let mut gate: Gate = self.get(&key)?.unwrap_or_default();
-            let demand = next.demand(&claim.function_id, &self.around.catalog);
+            let demand = next.demand(&claim.function_id, &self.context.catalog);
             let opens = self.opens(&mut gate, &demand);
             let is_closed = gate.waiting > 0 || opens.is_none_or(|at| at > self.time());
             if is_closed && next.is_check() && !claim.has_started_over {
@@ -165,11 +165,11 @@ impl Transaction<'_> {
                     self.begin_inquiry(&next.gate)?;
                 }
                 // It may be the first of the queue, and have a higher limit than the others.
-                let look_at = [opens, Some(gate.timer).filter(|timer| *timer > 0)]
+                let check_at = [opens, Some(gate.timer).filter(|timer| *timer > 0)]
                     .into_iter()
                     .flatten()
                     .min();
-                self.save_gate(key, gate, look_at);
+                self.save_gate(key, gate, check_at);
                 break;
             }
             self.pass(&mut claim, &mut gate, &demand);
@@ -193,8 +193,8 @@ impl Transaction<'_> {
             if used.has_permits() {
                 gate.held = gate.held.saturating_sub(1);
                 // The next in the queue may start over, too. A timer keeps each transaction short.
-                let look_at = (gate.waiting > 0).then(|| self.time());
-                self.save_gate(key, gate, look_at);
+                let check_at = (gate.waiting > 0).then(|| self.time());
+                self.save_gate(key, gate, check_at);
             } else {
                 self.put(key, &Gate { paced_until: paced_until.max(gate.paced_until), ..gate });
             }
@@ -234,10 +234,10 @@ impl Transaction<'_> {
         }
     }
 
-    /// `look_at` is when its queue may move without a release.
-    pub(super) fn save_gate(&mut self, key: Bytes, mut gate: Gate, look_at: Option<i64>) {
+    /// `check_at` is when its queue may move without a release.
+    pub(super) fn save_gate(&mut self, key: Bytes, mut gate: Gate, check_at: Option<i64>) {
         let is_pacing = gate.paced_until > self.time();
-        let timer = look_at
+        let timer = check_at
             .or((is_pacing && gate.waiting == 0).then_some(gate.paced_until))
             .unwrap_or_default();
         if timer != gate.timer {
@@ -255,7 +255,7 @@ impl Transaction<'_> {
     pub(super) fn move_queue(&mut self, key: &Bytes) -> Decided {
         let Some(mut gate) = self.get::<Gate>(key)? else { return Ok(()) };
         let queue = Table::Queues.key().bytes(&key[1..]).range();
-        let (mut passed, mut look_at) = (Vec::new(), None);
+        let (mut passed, mut check_at) = (Vec::new(), None);
         while gate.waiting > 0 {
             let Some((place, row)) = self.rows.scan(queue.clone(), 1)?.pop() else {
                 gate.waiting = 0;
@@ -263,11 +263,12 @@ impl Transaction<'_> {
             };
             let claim_key: Bytes = decode(&place, row)?;
             let mut claim: Claim = self.get(&claim_key)?.unwrap_or_default();
-            let demand =
-                claim.next_gate().map(|next| next.demand(&claim.function_id, &self.around.catalog));
+            let demand = claim
+                .next_gate()
+                .map(|next| next.demand(&claim.function_id, &self.context.catalog));
             if let Some(demand) = &demand {
-                look_at = self.opens(&mut gate, demand);
-                if look_at.is_none_or(|at| at > self.time()) || passed.len() >= PAGE {
+                check_at = self.opens(&mut gate, demand);
+                if check_at.is_none_or(|at| at > self.time()) || passed.len() >= PAGE {
                     break;
                 }
                 self.change_counts(&claim.counted_by(), |counts| counts.waiting -= 1)?;
@@ -275,9 +276,9 @@ impl Transaction<'_> {
                 passed.push(claim);
             }
             self.remove(place);
-            (gate.waiting, look_at) = (gate.waiting - 1, None);
+            (gate.waiting, check_at) = (gate.waiting - 1, None);
         }
-        self.save_gate(key.clone(), gate, look_at);
+        self.save_gate(key.clone(), gate, check_at);
         passed.into_iter().try_for_each(|claim| self.walk(claim))
     }
 

@@ -8,7 +8,7 @@ use super::transaction::{Decided, Transaction, later};
 use crate::events::functions::Function;
 use crate::values::formats::event_bus::{Gate, GateUse, Run};
 
-/// A grace of one minute falls to zero in so many minutes. A queue that is loaded by up to 90% catches up faster than that, and one that
+/// A grace of one minute falls to zero in this many minutes. A queue that is loaded by up to 90% catches up faster than that, and one that
 /// never catches up gets its timeout back.
 const DECAY: i64 = 10;
 

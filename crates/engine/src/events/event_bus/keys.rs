@@ -6,6 +6,7 @@ use bytes::Bytes;
 use ring::digest::{Context, SHA256};
 use serde_json::Value;
 
+use crate::events::functions::Function;
 use crate::owned_rows::key::Key;
 
 pub(super) type Digest = [u8; 16];
@@ -103,7 +104,8 @@ pub(super) enum Table {
     Pauses = 27,
     /// By the digest of a function's id and a time: an `Event`. With the key of a row after that: nothing, and it is the timer of that row.
     Backlog = 28,
-    /// By the digest of a run's id and a request's id: the id of the run that has repeated it, for a day.
+    /// By the digest of a run's id and a request's id: the id of the run that has repeated it, for a day. Likewise for the
+    /// manual run of a cron.
     Reruns = 29,
     /// By the digest of a singleton and a place: a `PendingRun`.
     SingletonQueues = 30,
@@ -113,6 +115,10 @@ pub(super) enum Table {
     Lineages = 32,
     /// By the key of a damaged row: a `QuarantinedRow`.
     Quarantine = 33,
+    /// By function id: a `CronHealth`.
+    CronHealth = 34,
+    /// By the digest of a function's id and a number from 1: a `RecurringRun`.
+    CronRuns = 35,
 }
 
 impl Table {
@@ -139,7 +145,7 @@ pub(super) fn content(key: &[u8]) -> &'static str {
         (&[OwnIds, Windows, Reruns, Lineages, Singletons], "a record that prevents a second run"),
         (&[Paths, Waits, Signals, WaitsOfRuns], "a wait for an event"),
         (&[Claims, Gates, Queues, Inquiries, Counts], "the state of a limit"),
-        (&[Crons], "a cron"),
+        (&[Crons, CronHealth], "a cron"),
         (&[Pauses], "a pause"),
     ];
     let found = contents.iter().find(|(tables, _)| tables.iter().any(|table| table.has(key)));
@@ -164,6 +170,22 @@ pub(super) fn timer(time: i64, row: &[u8]) -> Bytes {
 
 pub(super) fn backlog(function_id: &str) -> Key {
     Table::Backlog.key().bytes(&digest(&[function_id]))
+}
+
+pub(super) fn cron(function_id: &str, expression: &str) -> Bytes {
+    Table::Crons.row(digest(&[function_id, expression]))
+}
+
+pub(super) fn crons(function: &Function) -> impl Iterator<Item = Bytes> {
+    function.crons.iter().map(move |trigger| cron(&function.id, &trigger.text))
+}
+
+pub(super) fn cron_runs(function_id: &str) -> Key {
+    Table::CronRuns.key().bytes(&digest(&[function_id]))
+}
+
+pub(super) fn cron_run(function_id: &str, number: u64) -> Bytes {
+    cron_runs(function_id).number(number).done()
 }
 
 pub(super) fn pin(time: i64, owner: &[u8]) -> Bytes {

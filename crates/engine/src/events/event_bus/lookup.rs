@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use prose::search::Needle;
 use prost::Message as _;
+use text::search::Needle;
 
 use super::keys::{self, Table};
 use crate::events::functions::{Catalog, Event};

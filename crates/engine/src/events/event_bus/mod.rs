@@ -9,10 +9,13 @@
 //! - [`pause`]: functions whose events wait. [`pins`]: the events that their runs will need. [`rerun`]: a run that repeats another one.
 //! - [`permits`]: the same gates for workflows and activities.
 //! - [`crons`], [`cancellations`], [`review`]: work that goes on by timers. [`damage`]: rows that cannot be decoded.
+//! - [`cron_health`]: how the runs of crons have ended. [`cron_list`]: shows that.
 //! - [`read`]: what needs nothing but the store. [`search`]: lists of events.
 
 mod agenda;
 mod cancellations;
+mod cron_health;
+pub mod cron_list;
 mod crons;
 mod damage;
 mod dispatch;
@@ -44,4 +47,4 @@ pub use self::request::{Request, Response};
 pub use self::rerun::Rerun;
 pub use self::state::State;
 pub(crate) use self::state::start;
-pub use self::transaction::Surroundings;
+pub use self::transaction::BusContext;

@@ -21,7 +21,7 @@ use crate::values::formats::event_bus::{Held, Pause};
 const ROW_AT: usize = keys::FILED_TIME_AT + size_of::<i64>();
 /// A time after all events. The entry of a singleton's queue adds its nominal start to it.
 pub(super) const END_OF_BACKLOG: i64 = i64::MAX / 2;
-/// A transaction begins no further entry of a backlog after so many uses of rows.
+/// A transaction begins no further entry of a backlog after this many uses of rows.
 const USES_MAX: usize = 16 * PAGE;
 
 pub(super) const IS_PAUSED: &str = "the function is paused";
@@ -52,7 +52,7 @@ impl Transaction<'_> {
 
     /// Whether flow control goes on during a pause. A singleton must cancel its open run in time, so its new runs wait in their queues.
     fn bypasses_backlog(&mut self, pause: &Pause) -> Decided<bool> {
-        let function = self.around.catalog.function(&pause.function_id);
+        let function = self.context.catalog.function(&pause.function_id);
         let cancels = function.and_then(|it| it.singleton.as_ref()).is_some_and(|it| it.cancels);
         Ok(cancels
             && pause.allows_queues
@@ -66,7 +66,7 @@ impl Transaction<'_> {
         parsed: &Value,
     ) -> Decided {
         if let Some(mut pause) = self.pause_of(&function.id)? {
-            if self.skips_cron(&mut pause, event, parsed) {
+            if self.skips_cron(&mut pause, event, parsed)? {
                 return Ok(());
             }
             if !self.bypasses_backlog(&pause)? {
@@ -120,16 +120,16 @@ impl Transaction<'_> {
     }
 
     /// As after an outage of the server, only the first of the times that a cron has missed gets a run.
-    fn skips_cron(&mut self, pause: &mut Pause, event: &Event, parsed: &Value) -> bool {
-        let Some(cron) = cron_of(event, parsed) else { return false };
+    fn skips_cron(&mut self, pause: &mut Pause, event: &Event, parsed: &Value) -> Decided<bool> {
+        let Some(cron) = cron_of(event, parsed) else { return Ok(false) };
         if pause.crons.iter().any(|waiting| waiting == cron) {
             let why = "the function was paused, and an earlier time of its cron was waiting";
-            self.drop_event(&pause.function_id, event, OutcomeKind::Skipped, why);
-            return true;
+            self.drop_event(&pause.function_id, event, OutcomeKind::Skipped, why)?;
+            return Ok(true);
         }
         pause.crons.push(cron.to_owned());
         self.save_pause(pause);
-        false
+        Ok(false)
     }
 
     fn add_to_backlog(&mut self, pause: &Pause, event: &Event) -> Decided {
@@ -168,8 +168,8 @@ impl Transaction<'_> {
         let Some(mut pause) = self.get::<Pause>(key)?.filter(|pause| pause.is_resumed) else {
             return Ok(());
         };
-        let around = self.around;
-        let Some(function) = around.catalog.function(&pause.function_id) else {
+        let context = self.context;
+        let Some(function) = context.catalog.function(&pause.function_id) else {
             // Its events go on waiting for an app that has it.
             self.save_pause(&Pause { is_resumed: false, ..pause });
             return Ok(());

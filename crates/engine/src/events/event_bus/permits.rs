@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use prose::cut;
+use text::cut;
 use uuid::Uuid;
 
 use super::keys;
@@ -65,7 +65,7 @@ fn gates(keys: &[RuleKey], catalog: &Catalog) -> Vec<GateUse> {
 impl Transaction<'_> {
     pub(super) fn serve_permit(&mut self, request: &PermitRequest) -> Decided {
         let PermitRequest { holder, ticket, keys, rank } = request;
-        let (key, gates) = (holder.claim_key(), gates(keys, &self.around.catalog));
+        let (key, gates) = (holder.claim_key(), gates(keys, &self.context.catalog));
         let grant = Some(PermitGrant { holder: holder.clone(), ticket: *ticket });
         if let Some(mut claim) = self.get::<Claim>(&key)? {
             let known = claim.grant.as_ref().map_or(0, |grant| grant.ticket);

@@ -14,7 +14,7 @@ use crate::values::time::Timestamp;
 
 /// The backlog of a function that no app has pins only the events of this time. Nobody may ever resume it.
 const WITHOUT_FUNCTION: Duration = Duration::from_secs(30 * 24 * 3600);
-/// A pin stays at least so long, which bounds the writes for a short retention.
+/// A pin stays at least this long, which bounds the writes for a short retention.
 const MOVED_AFTER: Duration = Duration::from_secs(60);
 /// Where the owner begins in the key of a pin.
 const OWNER_AT: usize = 1 + size_of::<i64>();
@@ -29,7 +29,7 @@ impl Transaction<'_> {
     /// Pins the events from a time on, for a late run.
     pub(super) fn pin_for_run(&mut self, run_id: &str, time: i64) {
         let pin = keys::pin(time, run_id.as_bytes());
-        self.set_timer(later(self.time(), self.around.retention.max(MOVED_AFTER)), &pin);
+        self.set_timer(later(self.time(), self.context.retention.max(MOVED_AFTER)), &pin);
         self.put(pin, &());
     }
 
@@ -49,7 +49,7 @@ impl Transaction<'_> {
         let owner = pin.slice(OWNER_AT.min(pin.len())..);
         if Table::SingletonQueues.has(&owner)
             && let Some(pending) = self.get::<PendingRun>(&owner)?
-            && self.around.catalog.function(&pending.function_id).is_some()
+            && self.context.catalog.function(&pending.function_id).is_some()
         {
             self.set_timer(later(self.time(), WITHOUT_FUNCTION), pin);
             return Ok(());
@@ -57,7 +57,7 @@ impl Transaction<'_> {
         self.remove(pin.clone());
         let run_id = String::from_utf8_lossy(&owner);
         if let Some(run) = self.get::<Run>(&Table::Runs.row(&*run_id))? {
-            let oldest = Timestamp(self.time() - run.lateness).before(self.around.retention);
+            let oldest = Timestamp(self.time() - run.lateness).before(self.context.retention);
             self.pin_for_run(&run_id, oldest.0.max(signed_at(pin, 1)));
         }
         Ok(())
@@ -82,7 +82,7 @@ impl Transaction<'_> {
 
     fn needed_by_backlog(&mut self, function_id: &str) -> Decided<i64> {
         let first = Timestamp(self.backlog_begins(function_id)?);
-        Ok(match self.around.catalog.function(function_id) {
+        Ok(match self.context.catalog.function(function_id) {
             Some(function) => first.before(held_for(function)).0,
             None => first.max(Timestamp(self.time()).before(WITHOUT_FUNCTION)).0,
         })

@@ -21,9 +21,9 @@ use crate::values::formats::permits::Holder;
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
-/// One query reads at most so many bytes.
+/// One query reads at most this many bytes.
 pub(super) const BYTES_MAX: usize = 4 << 20;
-/// Among so many claims, the oldest, the bus looks for those that hold the permits of a gate.
+/// Among this many claims, the oldest, the bus looks for those that hold the permits of a gate.
 const CLAIMS_EXAMINED: usize = 500;
 const HOLDERS_NAMED: usize = 3;
 /// A list has the JSON of an event up to this size, unless the caller asks for all.

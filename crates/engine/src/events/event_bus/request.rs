@@ -13,6 +13,7 @@ use crate::values::formats::event_bus::{OutboxEntry, Run, Wait};
 use crate::values::formats::functions::request::Kind;
 use crate::values::formats::functions::{Requests, Superseded, news};
 use crate::values::formats::permits::PermitRequest;
+use crate::values::time::Timestamp;
 
 #[derive(Clone, Debug)]
 pub enum Request {
@@ -22,7 +23,7 @@ pub enum Request {
         name: String,
         data: String,
     },
-    /// These functions have been registered, and may have crons, or new limits for calls that wait.
+    /// These functions have been registered or removed. They may have other crons, or new limits for calls that wait.
     Registered(Vec<String>),
     Rerun(Box<Rerun>),
     Pause {
@@ -33,6 +34,16 @@ pub enum Request {
     },
     Resume {
         function_id: String,
+    },
+    /// A run outside the due times. `time` is that of the request, on the wall clock.
+    RunCron {
+        function_id: String,
+        request_id: String,
+        time: Timestamp,
+    },
+    SetGracePeriod {
+        function_id: String,
+        period: Option<proto::Duration>,
     },
     Cancel(Cancellation),
     DeleteCancellation(String),
@@ -77,15 +88,13 @@ impl Transaction<'_> {
         part: usize,
         since: i64,
     ) -> Decided<Progress> {
-        let (around, mut response) = (self.around, Response::default());
+        let mut response = Response::default();
         match request {
             Request::Send(events) => response.ids.push(self.accept(events[part].clone())?),
             Request::Signal { name, data } => response.ids.extend(self.signal(name, data)?),
             Request::Registered(ids) => {
                 self.review_gates_of(&ids[part])?;
-                if let Some(function) = around.catalog.function(&ids[part]) {
-                    self.add_crons(function)?;
-                }
+                self.register_crons(&ids[part])?;
             }
             Request::Rerun(asked) => match self.rerun(asked)? {
                 Outcome::Started(id) => response.ids.push(id),
@@ -94,9 +103,19 @@ impl Transaction<'_> {
                 Outcome::Refused => {}
             },
             Request::Pause { function_id, reason, allows_queues } => {
-                self.pause(function_id, reason, *allows_queues)?
+                self.pause(function_id, reason, *allows_queues)?;
+                self.note_pause(function_id, true)?;
             }
-            Request::Resume { function_id } => self.resume(function_id)?,
+            Request::Resume { function_id } => {
+                self.note_pause(function_id, false)?;
+                self.resume(function_id)?;
+            }
+            Request::RunCron { function_id, request_id, time } => {
+                response.ids.extend(self.run_cron(function_id, request_id, *time)?);
+            }
+            Request::SetGracePeriod { function_id, period } => {
+                self.set_grace_period(function_id, *period)?;
+            }
             Request::Cancel(asked) => {
                 response.cancellation = Some(self.begin_cancellation(asked.clone()))
             }
@@ -119,7 +138,7 @@ impl Transaction<'_> {
 
     fn serve_run(
         &mut self,
-        Requests { run_id, first, requests, nominal_end }: &Requests,
+        Requests { run_id, first, requests, nominal_end, cron_run }: &Requests,
         part: usize,
         since: i64,
     ) -> Decided<Option<i64>> {
@@ -161,6 +180,7 @@ impl Transaction<'_> {
                 self.tell(&report.to.run_id.clone(), news::Kind::Report(report))
             }
             Some(Kind::Closed(is_gone)) => {
+                self.note_end(run_id, &run, cron_run.as_deref())?;
                 self.release_singleton(run_id, &mut run, *nominal_end)?;
                 if is_gone {
                     return self.forget_run(run_id, &run).map(|()| None);

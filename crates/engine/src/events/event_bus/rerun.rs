@@ -20,8 +20,8 @@ use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
 /// How long the bus recognises the id of a request.
-const REQUEST_ID_TIME: Duration = Duration::from_secs(24 * 3600);
-/// A lineage outlasts the retention of its earlier runs by so long. They may have been open at the rerun, or be removed late.
+pub(super) const REQUEST_ID_TIME: Duration = Duration::from_secs(24 * 3600);
+/// A lineage outlasts the retention of its earlier runs by this long. They may have been open at the rerun, or be removed late.
 const LINEAGE_MARGIN: Duration = Duration::from_secs(30 * 24 * 3600);
 /// The limit for the results that a new run keeps, in bytes. One message takes them there.
 const KEPT_MAX: usize = 8 << 20;
@@ -187,7 +187,7 @@ fn no_such_step(run: &FunctionRun, from: &str) -> Rejection {
     let failing =
         run.attempts.last().map(|attempt| &attempt.step_name).filter(|name| !name.is_empty());
     let names = run.steps.iter().map(|step| &step.name).chain(failing).take(NAMED_MAX);
-    let names = Vec::from_iter(names.map(|name| format!("{:?}", prose::cut(name, 60))));
+    let names = Vec::from_iter(names.map(|name| format!("{:?}", text::cut(name, 60))));
     let known = if names.is_empty() {
         "It has no steps".to_owned()
     } else {
@@ -195,7 +195,7 @@ fn no_such_step(run: &FunctionRun, from: &str) -> Rejection {
     };
     Rejection::InvalidArgument(format!(
         "from_step: the run has no step {:?}. {known}.",
-        prose::cut(from, 60)
+        text::cut(from, 60)
     ))
 }
 
@@ -239,11 +239,11 @@ impl Transaction<'_> {
 
     /// The failed invocation no longer counts for idempotency or a rate limit, which would drop the new one.
     fn supersede(&mut self, failed: &Superseded, run_id: &str) -> Decided {
-        let (around, time) = (self.around, self.time());
+        let (context, time) = (self.context, self.time());
         let stored = self.get::<Lineage>(&failed.row())?;
         let lineage = stored.unwrap_or_else(|| Lineage { time, ..failed.seen.clone() });
         if lineage.superseded_by.is_empty()
-            && let Some(function) = around.catalog.function(&failed.function_id)
+            && let Some(function) = context.catalog.function(&failed.function_id)
             && let Some(accepted) = self.get::<EventId>(&Table::EventIds.row(&failed.event.id))?
         {
             self.refund(function, accepted.time, &failed.event.parsed())?;
@@ -281,8 +281,8 @@ impl Transaction<'_> {
     /// Starts a run, whatever would drop or hold back its events, except a singleton. Returns its id.
     fn start_rerun(&mut self, asked: &Rerun) -> Decided<Option<String>> {
         let Rerun { of, function_id, events, kept, .. } = asked;
-        let around = self.around;
-        let Some((function, first)) = around.catalog.function(function_id).zip(events.first())
+        let context = self.context;
+        let Some((function, first)) = context.catalog.function(function_id).zip(events.first())
         else {
             return Ok(None);
         };

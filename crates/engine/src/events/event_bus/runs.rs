@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use prose::cut;
 use proto::steadfast::api::v1::EventOutcome;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
+use text::cut;
 
 use super::gates::FIRST_CLAIM;
 use super::grace::start_timeout;
@@ -22,7 +22,7 @@ use crate::values::formats::event_bus::{EventId, GateUse, Run};
 use crate::values::formats::functions::{CancelOn, Opened, Resume, Start, StepOfRun, news};
 use crate::values::time::Timestamp;
 
-/// A priority moves a run by at most so many seconds.
+/// A priority moves a run by at most this many seconds.
 const PRIORITY_MAX: f64 = 600.0;
 /// The pause before each run of a long chain. It slows an endless loop down (docs/guides/events.md#chains).
 const CHAIN_PAUSE: Duration = Duration::from_millis(100);
@@ -141,7 +141,8 @@ impl Transaction<'_> {
             nominal_cancel,
         };
         let run = Run {
-            is_rerun: !start.rerun_of.is_empty(),
+            is_rerun: start.is_manual(),
+            cron_run: self.note_start(&start)?,
             function_id: function.id.clone(),
             start_message: self.post(entry(&run_id, Message::StartFunctionRun(Box::new(start)))),
             gates,
@@ -176,7 +177,7 @@ impl Transaction<'_> {
 
     /// Delays the run of an event to which too many runs in a row have led, and says so.
     fn slow_down_chain(&self, events: &mut [Event]) -> Option<String> {
-        let max = self.around.limits.event_chain_max;
+        let max = self.context.limits.event_chain_max;
         let event = events.first_mut().filter(|event| event.depth > max)?;
         event.not_before = event.not_before.max(later(self.time(), CHAIN_PAUSE));
         Some(format!("after a pause, because more than {max} runs in a row have led to this event"))
@@ -201,9 +202,10 @@ impl Transaction<'_> {
         event: &Event,
         kind: OutcomeKind,
         why: &str,
-    ) {
+    ) -> Decided {
         self.note_function(function_id, event, kind, "", why);
         self.fail_invocation(function_id, event.parent.as_ref(), why);
+        self.note_dropped(event, why)
     }
 
     pub(super) fn fail_invocation(

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use prose::search::Needle;
 use proto::steadfast::api::v1 as api;
+use text::search::Needle;
 
 use super::keys;
 use super::read::{self, BYTES_MAX, Found, Read};
@@ -12,7 +12,7 @@ use crate::events::functions::{Event, Expression, Work, id_bits};
 use crate::owned_rows::key::signed_at;
 use crate::values::time::Timestamp;
 
-/// A page of a search ends when it has looked at so many events: among all, and among those of one name.
+/// A page of a search ends when it has looked at this many events: among all, and among those of one name.
 const EXAMINED_MAX: (usize, usize) = (2000, 256);
 /// A page ends when its condition has done this amount of [`Work`].
 const WORK_MAX: usize = 16 << 20;
@@ -104,7 +104,7 @@ impl Search {
             return Ok(Page { reached: None, ..self.select(events, next, true) });
         }
         let is_plain = contains.is_empty() && id_part.is_empty() && self.condition.is_none();
-        // The index finds the events of a rare name without a look at all others.
+        // The index finds the events of a rare name without reading all others.
         let (mut events, rest) = if name.is_empty() {
             let count = if is_plain { 4 * self.count } else { EXAMINED_MAX.0 };
             let (rows, has_more) =

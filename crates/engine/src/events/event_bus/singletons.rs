@@ -186,9 +186,9 @@ impl Transaction<'_> {
     /// Starts or skips the first run in a queue, if its time has come.
     pub(super) fn move_singleton_queue(&mut self, queue: &Bytes) -> Decided {
         let Some((key, pending)) = self.first_in(queue)? else { return Ok(()) };
-        let (around, id) = (self.around, &pending.function_id);
+        let (context, id) = (self.context, &pending.function_id);
         let is_paused = self.pause_of(id)?.is_some_and(|pause| !pause.is_resumed);
-        let Some(function) = around.catalog.function(id).filter(|_| !is_paused) else {
+        let Some(function) = context.catalog.function(id).filter(|_| !is_paused) else {
             self.put_off(id, END_OF_BACKLOG + pending.nominal_start, queue);
             // This leaves a pause that exists as it is.
             return self.pause(id, "no app had the function when its events were due", false);
@@ -246,8 +246,7 @@ impl Transaction<'_> {
         if let Some(event) = &with_id
             && self.has_started_for_id(receiver, event)?
         {
-            self.drop_event(&function.id, event, OutcomeKind::Skipped, SAME_ID);
-            return Ok(());
+            return self.drop_event(&function.id, event, OutcomeKind::Skipped, SAME_ID);
         }
         let start = Start { events, nominal_start, nominal_cancel, ..Start::default() };
         if self.start_run(function, start, parsed)?.is_some()
@@ -272,7 +271,7 @@ impl Transaction<'_> {
             && let Some(why) = self.why_skipped(row, holder.as_deref(), start.nominal_start)?
         {
             for event in &start.events {
-                self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
+                self.drop_event(&function.id, event, OutcomeKind::Skipped, &why)?;
             }
             return Ok(false);
         }

@@ -11,10 +11,10 @@ use super::agenda::Next;
 use super::keys::Table;
 use super::read::damaged;
 use super::request::{Progress, Request, Response};
-use super::transaction::{Decided, PAGE, Surroundings, Transaction, Undone};
+use super::transaction::{BusContext, Decided, PAGE, Transaction, Undone};
 use crate::Env;
 use crate::events::functions::BUS_ID;
-use crate::machine::{Envelope, Kind, Message, StartOutcome};
+use crate::machine::{AddressedMessage, Kind, Message, StartOutcome};
 use crate::owned_rows::driver::{Driver, Receipt};
 use crate::owned_rows::outbox::Outbox;
 use crate::owned_rows::rules::Rules;
@@ -24,7 +24,7 @@ use crate::values::ids::Now;
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
-/// In one round, requests get so many uses of rows, and the agenda as many. Together they take about a millisecond.
+/// In one round, requests get this many uses of rows, and the agenda as many. Together they take about a millisecond.
 const ROUND_USES: usize = if cfg!(test) { 32 } else { 500 };
 /// A transaction that has missed rows so often keeps them in the cache. They may be more than the cache holds otherwise.
 const MISSES_MAX: u32 = 4;
@@ -63,7 +63,7 @@ pub(super) enum Agenda {
 /// How a piece of work waits for rows.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReadWait {
-    /// It goes on when so many reads have ended.
+    /// It goes on when this many reads have ended.
     until: u64,
     /// How often in a row it has missed rows.
     misses: u32,
@@ -71,7 +71,7 @@ pub(super) struct ReadWait {
 
 struct Round<'r> {
     now: &'r mut Now,
-    around: &'r Surroundings<'r>,
+    context: &'r BusContext<'r>,
     advanced: Advanced<Answer>,
 }
 
@@ -109,10 +109,10 @@ impl State {
         &mut self,
         now: &mut Now,
         commits: (u64, u64),
-        around: &Surroundings<'_>,
+        context: &BusContext<'_>,
     ) -> Advanced<Answer> {
         self.driver.rows.set_durable(commits.0);
-        let round = &mut Round { now, around, advanced: Advanced::default() };
+        let round = &mut Round { now, context, advanced: Advanced::default() };
         if self.driver.can_advance_outbox() {
             self.remove_answered(round);
         }
@@ -128,7 +128,7 @@ impl State {
         }
         self.driver.rows.uses = 0;
         self.follow_agenda(round);
-        round.advanced.messages = self.driver.messages(round.now.time, envelope);
+        round.advanced.messages = self.driver.messages(round.now.time, addressed);
         self.examine_unreadable(round);
         let of_agenda = if let Agenda::Open(wait) = self.agenda { Some(wait) } else { None };
         if self
@@ -288,7 +288,7 @@ impl State {
         act: impl FnOnce(&mut Transaction<'_>) -> Decided<T>,
     ) -> Result<T, Undone> {
         let attempt = self.driver.attempt(|rows| -> Decided<_> {
-            let mut transaction = Transaction::begin(rows, round.now, round.around)?;
+            let mut transaction = Transaction::begin(rows, round.now, round.context)?;
             let result = act(&mut transaction)?;
             Ok((result, transaction.finish()))
         });
@@ -311,7 +311,7 @@ impl State {
     }
 }
 
-fn envelope((namespace_id, _): (Uuid, &str), seq: u64, row: Bytes) -> Option<Envelope> {
+fn addressed((namespace_id, _): (Uuid, &str), seq: u64, row: Bytes) -> Option<AddressedMessage> {
     let OutboxEntry { to, message, rule, .. } = OutboxEntry::decode(row).ok()?;
     let message = message.kind?;
     let (kind, run_id) = match &message {
@@ -319,7 +319,7 @@ fn envelope((namespace_id, _): (Uuid, &str), seq: u64, row: Bytes) -> Option<Env
         _ if rule.is_empty() => (Kind::FunctionRun, None),
         _ => (Kind::Workflow, None),
     };
-    Some(Envelope { seq, namespace_id, kind, id: to, run_id, message })
+    Some(AddressedMessage { seq, namespace_id, kind, id: to, run_id, message })
 }
 
 impl Rules for State {

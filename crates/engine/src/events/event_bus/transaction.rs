@@ -24,13 +24,13 @@ use crate::values::time::Timestamp;
 
 /// How many rows or receivers one transaction deals with, if they may be many.
 pub(super) const PAGE: usize = if cfg!(test) { 3 } else { 32 };
-/// To parse so many bytes of JSON takes as long as one use of a row.
+/// To parse this many bytes of JSON takes as long as one use of a row.
 const BYTES_OF_A_USE: usize = 128;
-/// So much [`Work`] of expressions counts as one use of a row.
+/// This much [`Work`] of expressions counts as one use of a row.
 const WORK_OF_A_USE: usize = 2048;
 
 /// What a bus must know besides its rows.
-pub struct Surroundings<'s> {
+pub struct BusContext<'s> {
     pub catalog: Arc<Catalog>,
     pub limits: &'s Limits,
     /// How long the namespace keeps events.
@@ -63,7 +63,7 @@ pub(super) fn decode<M: Message + Default>(key: &Bytes, row: Bytes) -> Decided<M
 pub(super) struct Transaction<'t> {
     pub(super) rows: &'t mut Rows,
     pub(super) now: &'t mut Now,
-    pub(super) around: &'t Surroundings<'t>,
+    pub(super) context: &'t BusContext<'t>,
     pub(super) head: Head,
     /// What `now()` gives in expressions: the time of the event or the timer at hand. With the clock's time, each try of a transaction
     /// could compute another key, and miss another row.
@@ -83,14 +83,14 @@ impl<'t> Transaction<'t> {
     pub(super) fn begin(
         rows: &'t mut Rows,
         now: &'t mut Now,
-        around: &'t Surroundings<'t>,
+        context: &'t BusContext<'t>,
     ) -> Decided<Self> {
         let key = Table::Head.row([]);
         let head: Head = decode(&key, rows.get(&key)?.unwrap_or_default())?;
         Ok(Self {
             rows,
             now,
-            around,
+            context,
             moment: head.last_time,
             resumed: None,
             stored: head.clone(),

@@ -19,13 +19,13 @@ use crate::owned_rows::key::{after, signed_at};
 use crate::values::formats::event_bus::{Path, Paths, Wait as StoredWait};
 use crate::values::formats::functions::{Cancel, Resume, Wait, news};
 
-/// An event is filed by at most so many paths. Waits with further ones are in the bucket of the name.
+/// An event is filed by at most this many paths. Waits with further ones are in the bucket of the name.
 const PATHS_MAX: usize = 8;
-/// Paths are kept for so much longer than their last wait, so that few waits must write them.
+/// Paths are kept for this much longer than their last wait, so that few waits must write them.
 const PATHS_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
-/// To compile and evaluate a condition takes as long as so many uses of rows.
+/// To compile and evaluate a condition takes as long as this many uses of rows.
 const CONDITION_USES: usize = 4;
-/// A transaction evaluates no further condition of a wait after so many uses of rows.
+/// A transaction evaluates no further condition of a wait after this many uses of rows.
 const WAIT_USES_MAX: usize = 16 * PAGE;
 
 /// The condition of a wait, with what it reads of the run's event.

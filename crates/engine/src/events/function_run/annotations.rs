@@ -2,13 +2,14 @@
 //! the run does, so none of it can fail the run.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use prose::cut;
 use proto::steadfast::api::v1::FunctionSpan;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Number, Value};
+use text::cut;
 
 use super::prices;
 use super::state::{ChangeKind, Step, size_of_entry};
@@ -27,6 +28,33 @@ const WARNINGS_MAX: usize = 20;
 const SCORE: &str = "inngest.score";
 const AI: &str = "inngest.ai";
 const EXPERIMENT: &str = "inngest.experiment";
+
+/// Why metadata or a span is refused. Operations carry it and are cloned, so the errors of the parser are shared.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum AnnotationError {
+    #[error("the metadata cannot be read: {0}")]
+    Body(Arc<serde_json::Error>),
+    #[error("it cannot be read: {0}")]
+    OfStep(Arc<serde_json::Error>),
+    #[error("{0:?} is not the id of a span")]
+    TargetSpan(String),
+    #[error("metadata needs a kind of at most {NAME_MAX} bytes")]
+    Kind,
+    #[error("an update of metadata has {size} bytes, and may have {ENTRY_MAX}")]
+    UpdateTooLarge { size: usize },
+    #[error("all updates of a run's metadata may have {METADATA_MAX} bytes together")]
+    MetadataFull,
+    #[error(
+        r#"a score needs a name of at most {NAME_MAX} bytes, and a number or a boolean as in {{"value": 1}}"#
+    )]
+    Score,
+    #[error("a span needs an id of at most {NAME_MAX} letters and digits")]
+    SpanId,
+    #[error("a span may have {ENTRY_MAX} bytes")]
+    SpanTooLarge,
+    #[error("the attributes of a span cannot be read: {0}")]
+    Attributes(Arc<serde_json::Error>),
+}
 
 /// JSON by name.
 type Values = BTreeMap<String, String>;
@@ -81,8 +109,8 @@ impl Annotations {
     /// `metadata_json` is the body that the SDK sends, or empty.
     ///
     /// # Errors
-    /// In words.
-    pub fn read(metadata_json: &str, spans: Vec<FunctionSpan>) -> Result<Self, String> {
+    /// If a part of it is not valid.
+    pub fn read(metadata_json: &str, spans: Vec<FunctionSpan>) -> Result<Self, AnnotationError> {
         #[derive(Default, Deserialize)]
         struct Body {
             #[serde(default)]
@@ -90,17 +118,17 @@ impl Annotations {
             metadata: Vec<Update>,
         }
         if metadata_json.len() as u64 > METADATA_MAX {
-            return Err(metadata_is_full());
+            return Err(AnnotationError::MetadataFull);
         }
         let Body { target, metadata: updates } = match metadata_json {
             "" => Body::default(),
             json => serde_json::from_str(&well_formed(json))
-                .map_err(|error| format!("the metadata cannot be read: {error}"))?,
+                .map_err(|error| AnnotationError::Body(error.into()))?,
         };
         let step_id = target.step_id.map(|id| hashed(&id, target.step_index.unwrap_or_default()));
         let span_id = target.span_id.unwrap_or_default();
         if !is_id(&span_id) {
-            return Err(format!("{:?} is not the id of a span", cut(&span_id, 100)));
+            return Err(AnnotationError::TargetSpan(cut(&span_id, 100)));
         }
         updates.iter().try_for_each(Update::check)?;
         spans.iter().try_for_each(check_span)?;
@@ -123,36 +151,32 @@ fn is_id(text: &str) -> bool {
 
 /// # Errors
 /// Why no run can take this span.
-pub fn check_span(span: &FunctionSpan) -> Result<(), String> {
+pub fn check_span(span: &FunctionSpan) -> Result<(), AnnotationError> {
     if span.id.is_empty() || ![&span.id, &span.parent_id, &span.step_id].iter().all(|id| is_id(id))
     {
-        return Err(format!("a span needs an id of at most {NAME_MAX} letters and digits"));
+        return Err(AnnotationError::SpanId);
     }
     if size_of_entry(span) > ENTRY_MAX {
-        return Err(format!("a span may have {ENTRY_MAX} bytes"));
+        return Err(AnnotationError::SpanTooLarge);
     }
     let attributes = Some(&*span.attributes_json).filter(|json| !json.is_empty()).unwrap_or("{}");
     serde_json::from_str::<BTreeMap<String, &RawValue>>(attributes)
         .map(drop)
-        .map_err(|error| format!("the attributes of a span cannot be read: {error}"))
+        .map_err(|error| AnnotationError::Attributes(error.into()))
 }
 
 /// Reads the metadata of an operation. `variant` is that of the experiment in which the step runs.
 pub(super) fn read_of_step(
     json: Option<&RawValue>,
     variant: Option<Update>,
-) -> Result<Vec<Update>, String> {
+) -> Result<Vec<Update>, AnnotationError> {
     let Some(json) = json.map(RawValue::get) else { return Ok(Vec::from_iter(variant)) };
     if json.len() as u64 > METADATA_MAX {
-        return Err(metadata_is_full());
+        return Err(AnnotationError::MetadataFull);
     }
     let updates: Vec<Update> =
-        serde_json::from_str(json).map_err(|error| format!("it cannot be read: {error}"))?;
+        serde_json::from_str(json).map_err(|error| AnnotationError::OfStep(error.into()))?;
     Ok(variant.into_iter().chain(updates).collect())
-}
-
-fn metadata_is_full() -> String {
-    format!("all updates of a run's metadata may have {METADATA_MAX} bytes together")
 }
 
 impl Update {
@@ -168,15 +192,13 @@ impl Update {
         }
     }
 
-    fn check(&self) -> Result<(), String> {
+    fn check(&self) -> Result<(), AnnotationError> {
         if !(1..=NAME_MAX).contains(&self.kind.len()) {
-            return Err(format!("metadata needs a kind of at most {NAME_MAX} bytes"));
+            return Err(AnnotationError::Kind);
         }
         let size = self.values.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
         if size as u64 > ENTRY_MAX {
-            return Err(format!(
-                "an update of metadata has {size} bytes, and may have {ENTRY_MAX}"
-            ));
+            return Err(AnnotationError::UpdateTooLarge { size });
         }
         let is_score = |(name, json): (&String, &String)| {
             let score: Value = serde_json::from_str(json).unwrap_or_default();
@@ -186,9 +208,7 @@ impl Update {
             && !matches!(self.op, Verb::Delete)
             && !self.values.iter().all(is_score)
         {
-            return Err(format!(
-                r#"a score needs a name of at most {NAME_MAX} bytes, and a number or a boolean as in {{"value": 1}}"#
-            ));
+            return Err(AnnotationError::Score);
         }
         Ok(())
     }
@@ -256,7 +276,7 @@ pub(super) fn add(step: &mut Step<'_>, given: Annotations) -> Result<(), Rejecti
         return Err(Rejection::InvalidArgument(why));
     }
     if !has_room(step, &target, &updates) {
-        return Err(Rejection::InvalidArgument(metadata_is_full()));
+        return Err(Rejection::invalid(AnnotationError::MetadataFull.to_string()));
     }
     spans.into_iter().for_each(|span| step.change(ChangeKind::Span(Box::new(span))));
     updates.into_iter().for_each(|update| apply(step, &target, update));
@@ -284,9 +304,10 @@ fn apply(step: &mut Step<'_>, target: &Metadata, update: Update) {
 pub(super) fn attach_to_step(
     step: &mut Step<'_>,
     of: &FunctionStep,
-    updates: Result<Vec<Update>, String>,
+    updates: Result<Vec<Update>, AnnotationError>,
 ) {
-    let lost = |why: String| format!("Metadata of the step {} is not stored: {why}.", of.name);
+    let lost =
+        |why: AnnotationError| format!("Metadata of the step {} is not stored: {why}.", of.name);
     let updates = match updates {
         Ok(updates) => updates,
         Err(why) => return warn(step, lost(why)),
@@ -298,7 +319,10 @@ pub(super) fn attach_to_step(
             Ok(()) if has_room(step, &target, std::slice::from_ref(&update)) => {
                 apply(step, &target, update)
             }
-            Ok(()) => warn(step, format!("Some metadata is not stored: {}.", metadata_is_full())),
+            Ok(()) => warn(
+                step,
+                format!("Some metadata is not stored: {}.", AnnotationError::MetadataFull),
+            ),
             Err(why) => warn(step, lost(why)),
         }
     }

@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use prose::cut;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
+use text::cut;
 
 use super::annotations;
-use super::annotations::Update;
+use super::annotations::{AnnotationError, Update};
 use crate::events::functions::event::NAME_MAX;
 use crate::events::functions::json::{self, well_formed};
-use crate::events::functions::when::When;
+use crate::events::functions::when::{SpanError, When};
 use crate::values::formats::function_run::Fetch;
 
 /// The limit for the result of one step or run, in bytes.
@@ -116,10 +116,11 @@ impl Response {
         let outcome = match self.status {
             206 => match Operation::read_all(text) {
                 Ok(operations) => Outcome::Operations(operations, failure),
-                Err(why) => Outcome::Failed(Failure::of_server(&why)),
+                Err(why) => Outcome::Failed(Failure::of_server(&why.to_string())),
             },
             _ if text.len() > RESULT_MAX => {
-                Outcome::Failed(Failure::of_server(&too_large(text.len())).without_retry())
+                let why = ResultTooLarge { size: text.len() }.to_string();
+                Outcome::Failed(Failure::of_server(&why).without_retry())
             }
             200 if is_json() => Outcome::Returned(Bytes::copy_from_slice(text.as_bytes())),
             400.. if text.starts_with('{') && is_json() => Outcome::Failed(Failure {
@@ -135,8 +136,38 @@ impl Response {
     }
 }
 
-fn too_large(size: usize) -> String {
-    format!("the result has {size} bytes, and may have {RESULT_MAX}")
+/// Why the operations of an answer cannot be taken.
+#[derive(Debug, thiserror::Error)]
+pub enum OperationsError {
+    #[error("the app's operations cannot be read: {0}")]
+    Json(#[from] serde_json::Error),
+    #[error("the app has reported more than {OPERATIONS_MAX} operations")]
+    TooMany,
+    #[error("the app has reported a step with the id {0:?}")]
+    StepId(String),
+}
+
+/// Why one operation is not valid. Only its step fails.
+#[derive(Debug, thiserror::Error)]
+enum InvalidOperation {
+    #[error("its options cannot be read: {0}")]
+    Options(#[from] serde_json::Error),
+    #[error(transparent)]
+    Result(#[from] ResultTooLarge),
+    #[error(transparent)]
+    Span(#[from] SpanError),
+    #[error("it needs a name of at most {NAME_MAX} bytes")]
+    Name,
+    #[error("it needs a URL")]
+    NoUrl,
+    #[error("the body of a request must be a text")]
+    Body,
+}
+
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("the result has {size} bytes, and may have {RESULT_MAX}")]
+pub(super) struct ResultTooLarge {
+    size: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -146,7 +177,7 @@ pub struct Operation {
     pub(super) races: bool,
     pub(super) kind: OperationKind,
     /// What the step's code has attached, or why that cannot be read.
-    pub(super) metadata: Result<Vec<Update>, String>,
+    pub(super) metadata: Result<Vec<Update>, AnnotationError>,
     /// Whether the app goes on by itself after it has reported this in a checkpoint.
     pub goes_on: bool,
 }
@@ -180,7 +211,7 @@ pub(super) enum OperationKind {
     },
     Fetch(Box<Fetch>),
     /// The function has returned: its result, or why the server cannot take that.
-    Complete(Result<Bytes, String>),
+    Complete(Result<Bytes, ResultTooLarge>),
     /// The function itself has failed.
     Threw {
         error: Bytes,
@@ -248,25 +279,22 @@ impl Operation {
     /// Reads a list of operations, or one.
     ///
     /// # Errors
-    /// In words.
-    pub fn read_all(json: &str) -> Result<Vec<Self>, String> {
+    /// If they cannot be read, are too many, or have an id that is not valid.
+    pub fn read_all(json: &str) -> Result<Vec<Self>, OperationsError> {
         let json = well_formed(json);
-        let unreadable = |error| format!("the app's operations cannot be read: {error}");
         let is_list = json.trim_start().starts_with('[');
         // Count first: a list of `IgnoredAny` takes no memory. A short text cannot have too many.
         if is_list
             && json.len() > OPERATIONS_MAX
-            && serde_json::from_str::<Vec<IgnoredAny>>(&json).map_err(unreadable)?.len()
-                > OPERATIONS_MAX
+            && serde_json::from_str::<Vec<IgnoredAny>>(&json)?.len() > OPERATIONS_MAX
         {
-            return Err(format!("the app has reported more than {OPERATIONS_MAX} operations"));
+            return Err(OperationsError::TooMany);
         }
         let written: Result<Vec<Written<'_>>, _> = match is_list {
             true => serde_json::from_str(&json),
             false => serde_json::from_str(&json).map(|one| vec![one]),
         };
-        let written = written.map_err(unreadable)?;
-        let mut all = written.into_iter().map(Self::read).collect::<Result<Vec<_>, _>>()?;
+        let mut all = written?.into_iter().map(Self::read).collect::<Result<Vec<_>, _>>()?;
         // Nothing counts after the end of a run, but the SDK reports a `defer` after the operation that it goes with.
         all.sort_by_key(|operation| match operation.kind {
             OperationKind::Defer(_) | OperationKind::AbortDefer(_) => 0,
@@ -276,7 +304,7 @@ impl Operation {
         Ok(all)
     }
 
-    fn read(written: Written<'_>) -> Result<Self, String> {
+    fn read(written: Written<'_>) -> Result<Self, OperationsError> {
         let options = written
             .opts
             .map(|options| serde_json::from_str::<Options<'_>>(options.get()))
@@ -285,9 +313,7 @@ impl Operation {
             .iter()
             .flatten()
             .any(|options| options.parallel_mode.as_deref() == Some("race"));
-        let options = options
-            .map(Option::unwrap_or_default)
-            .map_err(|error| format!("its options cannot be read: {error}"));
+        let options = options.map(Option::unwrap_or_default);
         let variant = options.as_ref().ok().and_then(|options| {
             let (variant, strategy) = (options.variant.as_deref(), options.strategy.as_deref());
             Some(Update::of_variant(options.experiment.as_deref()?, variant, strategy))
@@ -296,7 +322,7 @@ impl Operation {
         let goes_on = written.error.is_none()
             && ["Step", "StepRun", "DeferAdd", "DeferAbort", "None"].contains(&&*written.op);
         let kind = kind_of(&written, options).unwrap_or_else(|why| OperationKind::Failed {
-            error: json::error("InvalidStep", &why).into(),
+            error: json::error("InvalidStep", &why.to_string()).into(),
             is_final: true,
         });
         let is_step = !matches!(
@@ -313,7 +339,7 @@ impl Operation {
         if is_step
             && (!is_plain || !(1..=NAME_MAX).contains(&id.len()) || id == super::state::DISCOVERY)
         {
-            return Err(format!("the app has reported a step with the id {:?}", cut(&id, 100)));
+            return Err(OperationsError::StepId(cut(&id, 100)));
         }
         let name = cut(display_name.or(name).as_ref().unwrap_or(&id), 200);
         let metadata = if is_step { metadata } else { Ok(Vec::new()) };
@@ -340,10 +366,10 @@ impl Operation {
 
 fn kind_of(
     written: &Written<'_>,
-    options: Result<Options<'_>, String>,
-) -> Result<OperationKind, String> {
+    options: Result<Options<'_>, serde_json::Error>,
+) -> Result<OperationKind, InvalidOperation> {
     let value = |json: Option<&RawValue>| match json.map_or("null", RawValue::get) {
-        json if json.len() > RESULT_MAX => Err(too_large(json.len())),
+        json if json.len() > RESULT_MAX => Err(ResultTooLarge { size: json.len() }),
         json => Ok(Bytes::copy_from_slice(json.as_bytes())),
     };
     let error = || {
@@ -358,14 +384,14 @@ fn kind_of(
         let name = given
             .or_else(|| written.name.clone())
             .filter(|name| (1..=NAME_MAX).contains(&name.len()));
-        name.ok_or_else(|| format!("it needs a name of at most {NAME_MAX} bytes"))
+        name.ok_or(InvalidOperation::Name)
     };
     let raw_options = || written.opts.map_or("{}", RawValue::get).to_owned();
     // A step of the user that is called "complete" has a name.
     let is_end = written.id == END_ID && written.name.is_none() && written.display_name.is_none();
     Ok(match written.op.as_str() {
         op @ ("StepError" | "StepFailed") if is_end => OperationKind::Threw {
-            error: error().unwrap_or_else(|why| Failure::of_server(&why).error),
+            error: error().unwrap_or_else(|why| Failure::of_server(&why.to_string()).error),
             is_final: op == "StepFailed",
         },
         "Step" | "StepRun" if written.error.is_none() => OperationKind::Ran(value(written.data)?),
@@ -417,19 +443,19 @@ fn kind_of(
     })
 }
 
-fn fetch(options: Options<'_>) -> Result<Fetch, String> {
+fn fetch(options: Options<'_>) -> Result<Fetch, InvalidOperation> {
     let body = options.body.map(|body| serde_json::from_str::<String>(body.get())).transpose();
     Ok(Fetch {
         method: options.method.unwrap_or_else(|| "GET".to_owned()),
-        url: options.url.ok_or("it needs a URL")?,
+        url: options.url.ok_or(InvalidOperation::NoUrl)?,
         headers: options.headers.unwrap_or_default(),
-        body: body.map_err(|_| "the body of a request must be a text")?.unwrap_or_default().into(),
+        body: body.map_err(|_| InvalidOperation::Body)?.unwrap_or_default().into(),
         is_inference: false,
     })
 }
 
 /// A request to a model. Its format says where the key goes.
-fn inference(options: Options<'_>) -> Result<Fetch, String> {
+fn inference(options: Options<'_>) -> Result<Fetch, InvalidOperation> {
     let key = options.auth_key.unwrap_or_default();
     let (header, value) = match options.format.as_deref() {
         Some("anthropic") => ("x-api-key", key),
@@ -451,7 +477,7 @@ fn inference(options: Options<'_>) -> Result<Fetch, String> {
     let body = Bytes::copy_from_slice(options.body.map_or("{}", RawValue::get).as_bytes());
     Ok(Fetch {
         method: "POST".to_owned(),
-        url: options.url.ok_or("it needs a URL")?,
+        url: options.url.ok_or(InvalidOperation::NoUrl)?,
         headers,
         body,
         is_inference: true,
@@ -469,6 +495,6 @@ mod tests {
         assert!(Operation::read_all(&list(OPERATIONS_MAX + 1)).is_err());
         // The count finds the missing end, before the wrong first operation is read.
         let unfinished = list(OPERATIONS_MAX + 1).replace('[', "[0,").replace(']', "");
-        assert!(Operation::read_all(&unfinished).unwrap_err().contains("EOF"));
+        assert!(Operation::read_all(&unfinished).unwrap_err().to_string().contains("EOF"));
     }
 }

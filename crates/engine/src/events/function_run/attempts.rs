@@ -1,8 +1,8 @@
 //! The attempts of a run that have failed. The state keeps the first one of each step and its latest ones, with errors of a limited size.
 
 use bytes::Bytes;
-use prose::cut;
 use serde_json::{Value, json};
+use text::cut;
 
 use super::answer::Failure;
 use super::state::{ChangeKind, DISCOVERY, Step};

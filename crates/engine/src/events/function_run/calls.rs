@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use prose::cut;
 use proto::steadfast::api::v1::FunctionRunStatus;
+use text::cut;
 use uuid::Uuid;
 
 use super::answer::{Answer, Failure, Operation, Outcome};
@@ -26,9 +26,9 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(CALL_TIME_MAX.as_secs() + 
 const PAUSES: [u64; 10] = [1, 5, 30, 120, 300, 600, 1200, 2400, 3600, 7200];
 /// The longest pause that the app can ask for.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
-/// The grant of a throttle lasts for its period, but at least so long. A slow commit must not use it up.
+/// The grant of a throttle lasts for its period, but at least this long. A slow commit must not use it up.
 const GRANT_TIME_MIN: Duration = Duration::from_secs(2);
-/// A call that has lasted so long has reached its app, because an attempt to connect ends sooner.
+/// A call that has lasted this long has reached its app, because an attempt to connect ends sooner.
 const REACHED_AFTER: Duration = Duration::from_secs(7);
 
 fn stale() -> Rejection {

@@ -1,15 +1,15 @@
 //! Functions that a run defers. Each gets an event when the run has ended, however it has ended (docs/guides/defer-and-scores.md#defer).
 
-use prose::cut;
 use proto::steadfast::api::v1::DeferredFunction;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
+use text::cut;
 
 use super::annotations::warn;
 use super::request::depth;
 use super::state::{ChangeKind, State, Step};
-use crate::events::functions::event::{NAME_MAX, Written};
+use crate::events::functions::event::{EventError, NAME_MAX, Written};
 use crate::events::functions::new_id;
 use crate::values::formats::function_run::Deferred;
 use crate::values::formats::functions::Event;
@@ -31,6 +31,19 @@ struct Options<'j> {
     target_hashed_id: String,
 }
 
+/// Why a function cannot be deferred.
+#[derive(Debug, thiserror::Error)]
+enum DeferError {
+    #[error("its options cannot be read: {0}")]
+    Options(serde_json::Error),
+    #[error("it needs a function with an id of at most {NAME_MAX} bytes")]
+    FunctionId,
+    #[error("what a run defers may have {SIZE_MAX} bytes together")]
+    TooLarge,
+    #[error(transparent)]
+    Event(EventError),
+}
+
 fn find<'s>(state: &'s State, id: &str) -> Option<&'s Deferred> {
     state.stored.deferred.iter().find(|known| known.shown.id == id)
 }
@@ -42,14 +55,14 @@ pub(super) fn add(step: &mut Step<'_>, id: String, name: String, options: &str) 
     }
     let mut shown = DeferredFunction { id, name, ..DeferredFunction::default() };
     let event = serde_json::from_str(options)
-        .map_err(|error| format!("its options cannot be read: {error}"))
+        .map_err(DeferError::Options)
         .and_then(|options: Options<'_>| {
             shown.function_id = cut(&options.fn_slug, NAME_MAX);
             written_event(step.state, &options)
         })
-        .and_then(|written| stamped(step, &written).map(|_| written));
+        .and_then(|written| stamped(step, &written).map(|_| written).map_err(DeferError::Event));
     let event = event.unwrap_or_else(|why| {
-        shown.refusal = cut(&why, 500);
+        shown.refusal = cut(&why.to_string(), 500);
         String::new()
     });
     record(step, Deferred { shown, event })
@@ -88,12 +101,12 @@ fn record(step: &mut Step<'_>, deferred: Deferred) -> bool {
 }
 
 /// The SDK expects the parent in the field `_inngest` of the data.
-fn written_event(state: &State, options: &Options<'_>) -> Result<String, String> {
+fn written_event(state: &State, options: &Options<'_>) -> Result<String, DeferError> {
     if !(1..=NAME_MAX).contains(&options.fn_slug.len()) {
-        return Err(format!("it needs a function with an id of at most {NAME_MAX} bytes"));
+        return Err(DeferError::FunctionId);
     }
     let fields = options.input.map_or("{}", RawValue::get).strip_suffix('}');
-    let fields = fields.ok_or("its data must be an object")?;
+    let fields = fields.ok_or(DeferError::Event(EventError::NoObject))?;
     let comma = if fields.trim_end() == "{" { "" } else { "," };
     let parent = json!({
         "fn_slug": options.fn_slug,
@@ -106,14 +119,14 @@ fn written_event(state: &State, options: &Options<'_>) -> Result<String, String>
     );
     let size = state.stored.deferred.iter().map(|known| known.event.len()).sum::<usize>();
     if size + event.len() > SIZE_MAX {
-        return Err(format!("what a run defers may have {SIZE_MAX} bytes together"));
+        return Err(DeferError::TooLarge);
     }
     Ok(event)
 }
 
 /// The event with a new id and the present time.
-fn stamped(step: &mut Step<'_>, written: &str) -> Result<Event, String> {
-    let written: Written<'_> = serde_json::from_str(written).map_err(|error| error.to_string())?;
+fn stamped(step: &mut Step<'_>, written: &str) -> Result<Event, EventError> {
+    let written: Written<'_> = serde_json::from_str(written).map_err(EventError::Json)?;
     written.into_event(new_id(step.now), step.time())
 }
 
@@ -128,7 +141,7 @@ pub(super) fn send_all(step: &mut Step<'_>) {
                     (shown.function_id.clone(), depth(step.state, step.time()));
                 step.change(Request::Send(Event { function_id, depth, ..event }));
             }
-            Err(why) => shown.refusal = why,
+            Err(why) => shown.refusal = why.to_string(),
         }
         step.change(ChangeKind::Deferred(Box::new(Deferred { shown, event: String::new() })));
     }

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use prose::cut;
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use text::cut;
 use ulid::Ulid;
 
-use super::answer::Operation;
-use crate::events::functions::event::{NAME_MAX, Written};
+use super::answer::{Operation, OperationsError};
+use crate::events::functions::event::{EventError, NAME_MAX, Written};
 use crate::events::functions::json::well_formed;
 use crate::events::functions::new_id;
 use crate::values::formats::function_run::Endpoint;
@@ -63,22 +63,31 @@ struct Request {
     r#fn: String,
 }
 
+/// Why a first checkpoint is refused.
+#[derive(Debug, thiserror::Error)]
+pub enum CheckpointError {
+    #[error("the run id is no ULID")]
+    RunId,
+    #[error("the checkpoint cannot be read: {0}")]
+    Json(#[from] serde_json::Error),
+    #[error("its event needs the method, the origin and the path of a request")]
+    NoRequest,
+    #[error(transparent)]
+    Operations(#[from] OperationsError),
+}
+
 impl EndpointStart {
     /// # Errors
-    /// In words.
-    pub fn read(run_id: String, json: &str, signing_key: String) -> Result<Self, String> {
-        let id = Ulid::from_string(&run_id).map_err(|_| "the run id is no ULID")?;
-        let unreadable = |error| format!("the checkpoint cannot be read: {error}");
+    /// If the checkpoint is not valid.
+    pub fn read(run_id: String, json: &str, signing_key: String) -> Result<Self, CheckpointError> {
+        let id = Ulid::from_string(&run_id).map_err(|_| CheckpointError::RunId)?;
         let json = well_formed(json);
-        let checkpoint: Checkpoint<'_> = serde_json::from_str(&json).map_err(unreadable)?;
-        let RequestEvent { data: request } =
-            serde_json::from_str(checkpoint.event.get()).map_err(unreadable)?;
+        let checkpoint: Checkpoint<'_> = serde_json::from_str(&json)?;
+        let RequestEvent { data: request } = serde_json::from_str(checkpoint.event.get())?;
         let Request { domain, method, path, query_params: query, .. } = request;
         let is_origin = domain.len() <= NAME_MAX && SCHEMES.iter().any(|it| domain.starts_with(it));
         if !is_origin || method.is_empty() || !path.starts_with('/') {
-            return Err(
-                "its event needs the method, the origin and the path of a request".to_owned()
-            );
+            return Err(CheckpointError::NoRequest);
         }
         let name = if request.r#fn.is_empty() { format!("{method} {path}") } else { request.r#fn };
         let mark = if query.is_empty() { "" } else { "?" };
@@ -125,17 +134,13 @@ impl EndpointStart {
     }
 
     /// The event of the run. Its time is that of the request.
-    pub(super) fn event(&self, now: &mut Now) -> Result<Event, String> {
+    pub(super) fn event(&self, now: &mut Now) -> Result<Event, EventError> {
         let is_likely = self.began <= now.time && now.time.since(self.began) <= AGE_MAX;
         let time = if is_likely { self.began } else { now.time };
-        let event = serde_json::from_str(&self.event).map_err(|error| error.to_string()).and_then(
-            |mut written: Written<'_>| {
-                EVENT_NAME.clone_into(&mut written.name);
-                written.into_event(new_id(now), time)
-            },
-        );
-        let event =
-            event.map_err(|why| format!("the request cannot be stored as an event: {why}"))?;
+        let mut written: Written<'_> =
+            serde_json::from_str(&self.event).map_err(EventError::Json)?;
+        EVENT_NAME.clone_into(&mut written.name);
+        let event = written.into_event(new_id(now), time)?;
         Ok(Event { time: time.0, not_before: 0, ..event })
     }
 }

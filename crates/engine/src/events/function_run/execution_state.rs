@@ -9,7 +9,8 @@ use crate::Namespace;
 use crate::events::functions::BUS_ID;
 use crate::machine::token::id;
 use crate::machine::{
-    Effect, Envelope, ExecutionState, Identity, IndexRow, Kind, Machine as _, Message, STATE_BYTES,
+    AddressedMessage, Effect, ExecutionState, Identity, IndexRow, Kind, Machine as _, Message,
+    STATE_BYTES,
 };
 use crate::values::formats::function_run::{Call, FunctionStep};
 use crate::values::formats::functions::Requests;
@@ -100,7 +101,7 @@ impl ExecutionState for State {
         Vec::from_iter(self.send())
     }
 
-    fn message(&self, seq: u64) -> Option<Envelope> {
+    fn message(&self, seq: u64) -> Option<AddressedMessage> {
         let count = usize::try_from(seq.checked_sub(self.stored.answered)?)
             .ok()
             .filter(|count| *count > 0)?;
@@ -110,8 +111,9 @@ impl ExecutionState for State {
             first: self.stored.answered + 1,
             requests,
             nominal_end: self.nominal_end(),
+            cron_run: self.ended_cron_run().map(Box::new),
         };
-        Some(Envelope {
+        Some(AddressedMessage {
             seq,
             namespace_id: self.namespace_id(),
             kind: Kind::EventBus,

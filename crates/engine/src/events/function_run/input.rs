@@ -106,10 +106,11 @@ fn hear(step: &mut Step<'_>, news: News) {
         Some(news::Kind::Report(report)) => listed::hear(step, report),
         Some(news::Kind::Cancel(Cancel { reason, condition })) => {
             let event = || step.state.start().events.first().map(Event::parsed).unwrap_or_default();
-            let applies = Expression::optional(&condition, Variables::Event).and_then(|test| {
-                test.map_or(Ok(true), |test| test.matches(&event(), &mut Work::at(step.time())))
+            let applies = Expression::optional(&condition, Variables::Event).is_ok_and(|test| {
+                let mut work = Work::at(step.time());
+                test.is_none_or(|test| test.matches(&event(), &mut work) == Ok(true))
             });
-            if applies == Ok(true) {
+            if applies {
                 close::cancel(step, &reason);
             }
         }

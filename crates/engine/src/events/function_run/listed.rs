@@ -1,26 +1,28 @@
 //! What lists show of a run, and the one rule for whether it is stuck (docs/guides/functions.md#stuck-runs). Both are in its index row, so
 //! that nobody has to load a run to list or to count it.
 
-use prose::cut;
 use prost::Message as _;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
-use proto::steadfast::api::v1::{FunctionRunStatus, Reason};
+use proto::steadfast::api::v1::{FunctionRunStatus, Reason, RecurringRun, RunOutcome};
+use text::cut;
 
 use super::state::{ChangeKind, State, Step};
 use crate::events::functions::json::error_text;
 use crate::machine::{ExecutionState as _, STUCK_AFTER};
-use crate::search::search_attributes::{PROBLEM, PROBLEM_ERROR, Value};
+use crate::search::search_attributes::{CRON, PROBLEM, PROBLEM_ERROR, Value};
 pub use crate::values::formats::function_run::Listed;
 use crate::values::formats::function_run::{Call, FunctionStep};
 use crate::values::formats::functions::Report;
 use crate::values::formats::functions::request::Kind as Request;
+use crate::values::recurring::short_error;
 use crate::values::spelling::camel;
+use crate::values::time::Timestamp;
 
 /// Why a run is stuck: its attempts fail, the server cannot reach its app, or it has invoked a run that is stuck.
 pub const STUCK_REASONS: [Reason; 3] =
     [Reason::FunctionFails, Reason::AppUnreachable, Reason::WaitsForChild];
 pub(super) const ERROR_CHARS_MAX: usize = 1000;
-/// A list has so many characters of an event's data.
+/// A list has this many characters of an event's data.
 const DATA_CHARS_MAX: usize = 160;
 
 /// A reason as the value of the attribute [`PROBLEM`].
@@ -30,7 +32,7 @@ pub fn problem_name(reason: Reason) -> String {
 
 /// What stands for the errors that differ only in ids and addresses. It is the value of the attribute [`PROBLEM_ERROR`].
 pub fn form_of(error: &str) -> String {
-    cut(&prose::fingerprint(error), sdks::failure::GROUP_CHARS_MAX)
+    cut(&text::fingerprint(error), sdk_failures::failure::GROUP_CHARS_MAX)
 }
 
 impl Listed {
@@ -141,6 +143,27 @@ impl State {
         }
     }
 
+    /// What the bus keeps of a closed run that a cron has started.
+    pub(super) fn ended_cron_run(&self) -> Option<RecurringRun> {
+        let (closed, run) = (self.stored.closed.as_ref()?, self.start().cron_run()?);
+        let outcome = match closed.status() {
+            FunctionRunStatus::Completed => RunOutcome::Succeeded,
+            FunctionRunStatus::Failed => RunOutcome::Failed,
+            _ if self.timeout().is_some_and(|at| at.0 <= closed.time) => RunOutcome::TimedOut,
+            _ => RunOutcome::Canceled,
+        };
+        let failed = self.stored.attempts.iter();
+        let attempts = failed.map(|attempt| attempt.number + u32::from(attempt.retry_time > 0));
+        Some(RecurringRun {
+            outcome: outcome.into(),
+            start_time: self.started().map(Timestamp::to_proto),
+            end_time: Some(Timestamp(closed.time).to_proto()),
+            error: short_error(&self.error()),
+            attempts: attempts.max().unwrap_or(1),
+            ..run
+        })
+    }
+
     /// The search attributes by which the overview and the alerts find its problem.
     pub(super) fn problem(&self) -> Vec<(String, Value)> {
         let has_failed = self
@@ -156,10 +179,12 @@ impl State {
         let keyword = |name: &str, text| (name.to_owned(), Value::Keyword(text));
         let error = matches!(reason, Some(Reason::Failed | Reason::FunctionFails))
             .then(|| keyword(PROBLEM_ERROR, form_of(&self.error())));
+        let is_of_cron = has_failed && self.start().cron_run().is_some();
         reason
             .map(|reason| keyword(PROBLEM, problem_name(reason)))
             .into_iter()
             .chain(error)
+            .chain(is_of_cron.then(|| (CRON.to_owned(), Value::Bool(false))))
             .collect()
     }
 }

@@ -12,7 +12,7 @@ use crate::values::time::Timestamp;
 
 /// Hosts of apps refuse larger requests. The app then fetches the events and the steps.
 const BODY_MAX: usize = if cfg!(test) { 4 << 10 } else { 4_000_000 };
-/// A run that has lasted so long begins a new chain of events. A function may schedule itself for ever, as long as it takes its time.
+/// A run that has lasted this long begins a new chain of events. A function may schedule itself for ever, as long as it takes its time.
 const NEW_CHAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// The depth of the events that a run causes now.

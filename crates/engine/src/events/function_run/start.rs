@@ -10,7 +10,7 @@ use super::close::{cancel_id, close};
 use super::endpoint::EndpointStart;
 use super::input::settle;
 use super::state::{ChangeKind, DISCOVERY, State, Step};
-use super::steps::OwnEvent;
+use super::steps::{ConditionError, OwnEvent};
 use crate::Env;
 use crate::events::functions::id_bits;
 use crate::machine::{OpenedRun, StartOutcome, StartedRun};
@@ -52,7 +52,7 @@ pub(crate) fn start(
             step.change(ChangeKind::Call(first));
         }
         // Without its `cancelOn`, the run could do what the user wants to prevent.
-        Err(why) => close(&mut step, Status::Failed, Failure::of_server(&why).error),
+        Err(why) => close(&mut step, Status::Failed, Failure::of_server(&why.to_string()).error),
     }
     settle(&mut step);
     let (record, effects) = step.into_record();
@@ -102,7 +102,9 @@ pub(crate) fn start_endpoint(
     if let Some(run_id) = current {
         return Ok(StartOutcome::found(run_id));
     }
-    let event = asked.event(now).map_err(Rejection::InvalidArgument)?;
+    let event = asked.event(now).map_err(|why| {
+        Rejection::invalid(format!("the request cannot be stored as an event: {why}"))
+    })?;
     let EndpointStart { start, endpoint, version, operations, .. } = asked;
     // Run ids are unique across namespaces, so the app must not choose this one.
     let run_id = now.run_id();
@@ -129,13 +131,23 @@ pub(crate) fn start_endpoint(
     })
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("cancelOn cannot wait for {event}: {cause}")]
+struct CancelOnError {
+    event: String,
+    cause: ConditionError,
+}
+
 /// # Errors
 /// Why a condition cannot be kept with this run's event. Nothing is recorded.
-fn wait_for_cancellations(step: &mut Step<'_>, cancel_on: Vec<CancelOn>) -> Result<(), String> {
+fn wait_for_cancellations(
+    step: &mut Step<'_>,
+    cancel_on: Vec<CancelOn>,
+) -> Result<(), CancelOnError> {
     let mut own_event = OwnEvent::default();
     let known = cancel_on.iter().map(|on| {
         let known = own_event.known(step.state, &on.condition);
-        known.map_err(|why| format!("cancelOn cannot wait for {}: {why}", on.event))
+        known.map_err(|cause| CancelOnError { event: on.event.clone(), cause })
     });
     let known = known.collect::<Result<Vec<_>, _>>()?;
     let (triggered, earlier) = (step.state.stored.last_end, step.state.start().cancels_since);

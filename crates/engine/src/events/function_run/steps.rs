@@ -9,10 +9,10 @@ use super::close::close;
 use super::request::depth;
 use super::state::{ChangeKind, DISCOVERY, State, Step};
 use super::{annotations, attempts, defer};
-use crate::events::functions::event::Written;
+use crate::events::functions::event::{EventError, Written};
 use crate::events::functions::json::wrapped;
 use crate::events::functions::when::When;
-use crate::events::functions::{Expression, Variables, Work, json, new_id};
+use crate::events::functions::{CompileError, Expression, Variables, Work, json, new_id};
 use crate::machine::ExecutionState as _;
 use crate::values::formats::function_run::{Call, FunctionStep, StepEnded};
 use crate::values::formats::functions::request::Kind as Request;
@@ -26,6 +26,28 @@ const SIZE_MAX: u64 = 32 << 20;
 const KNOWN_MAX: usize = 64 << 10;
 /// From this version of the protocol on, a function goes on only when all its parallel steps have ended.
 const JOINS_FROM: i32 = 2;
+
+/// Why a step cannot begin.
+#[derive(Debug, thiserror::Error)]
+enum BeginError {
+    #[error(transparent)]
+    Condition(#[from] ConditionError),
+    #[error("its payload cannot be read: {0}")]
+    Payload(serde_json::Error),
+    #[error(transparent)]
+    Event(#[from] EventError),
+}
+
+/// Why a wait cannot have its condition.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ConditionError {
+    #[error(transparent)]
+    Compile(#[from] CompileError),
+    #[error("the conditions read more than 8 MiB of the event in total")]
+    TooMuchWork,
+    #[error("its condition reads more than {KNOWN_MAX} bytes of the event")]
+    ReadsTooMuch,
+}
 
 /// What the operations of one answer have done.
 #[derive(Default)]
@@ -69,7 +91,11 @@ pub(super) fn carry_out(
                 close(step, Status::Completed, output);
                 break;
             }
-            OperationKind::Complete(Err(why)) | OperationKind::Unknown(why) => {
+            OperationKind::Complete(Err(why)) => {
+                close(step, Status::Failed, Failure::of_server(&why.to_string()).error);
+                break;
+            }
+            OperationKind::Unknown(why) => {
                 close(step, Status::Failed, Failure::of_server(&why).error);
                 break;
             }
@@ -113,7 +139,10 @@ pub(super) fn carry_out(
                     done.has_begun = true;
                     if fail_if_too_large(step) { break } else { continue }
                 }
-                Err(why) => (wrapped("error", json::error("InvalidStep", &why).as_bytes()), true),
+                Err(why) => {
+                    let error = json::error("InvalidStep", &why.to_string());
+                    (wrapped("error", error.as_bytes()), true)
+                }
             },
         };
         if is_new {
@@ -169,7 +198,7 @@ fn begin(
     mut new: FunctionStep,
     kind: OperationKind,
     own_event: &mut OwnEvent,
-) -> Result<(), String> {
+) -> Result<(), BeginError> {
     let now = step.time();
     // 0 would mean never.
     let due = |when: Option<When>| when.map_or(0, |when| when.from(now).0.max(1));
@@ -209,8 +238,8 @@ fn begin(
             )
         }
         OperationKind::Invoke { function_id, payload, timeout } => {
-            let written: Written<'_> = serde_json::from_str(&payload)
-                .map_err(|error| format!("its payload cannot be read: {error}"))?;
+            let written: Written<'_> =
+                serde_json::from_str(&payload).map_err(BeginError::Payload)?;
             let event = written.into_invocation(&function_id, new_id(step.now), now)?;
             (new.target, new.due, new.event_id) = (function_id, due(timeout), event.id.clone());
             let parent =
@@ -249,19 +278,20 @@ pub(super) struct OwnEvent {
 
 impl OwnEvent {
     /// What a condition reads of it.
-    ///
-    /// # Errors
-    /// Why the condition is not valid.
-    pub(super) fn known(&mut self, state: &State, condition: &str) -> Result<Bytes, String> {
+    pub(super) fn known(
+        &mut self,
+        state: &State,
+        condition: &str,
+    ) -> Result<Bytes, ConditionError> {
         let Some(condition) = Expression::optional(condition, Variables::EventAndAsync)? else {
             return Ok(Bytes::new());
         };
         let parse = || state.start().events.first().map(Event::parsed).unwrap_or_default();
         let known = condition.known(self.parsed.get_or_insert_with(parse), &mut self.work);
-        let known = known.ok_or("the conditions read more than 8 MiB of the event in total")?;
+        let known = known.ok_or(ConditionError::TooMuchWork)?;
         let known = serde_json::Value::from(known).to_string();
         if known.len() > KNOWN_MAX {
-            return Err(format!("its condition reads more than {KNOWN_MAX} bytes of the event"));
+            return Err(ConditionError::ReadsTooMuch);
         }
         Ok(known.into())
     }

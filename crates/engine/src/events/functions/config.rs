@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use due_times::SpecError;
 use proto::steadfast::api::v1 as api;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::event::{INVOKED, NAME_MAX};
-use super::expression::{Expression, Variables};
-use super::when::{When, span};
+use super::expression::{CompileError, Expression, Variables};
+use super::when::{SpanError, When, span};
 use crate::values::cron::Cron;
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
@@ -167,6 +168,50 @@ struct Options {
     scope: Option<String>,
 }
 
+/// Why a function is refused.
+#[derive(Debug, thiserror::Error)]
+enum FunctionError {
+    #[error("it needs an id of at most {NAME_MAX} bytes")]
+    Id,
+    #[error("another function has the same id")]
+    SameId,
+    #[error("it has no step")]
+    NoStep,
+    #[error("it may have {TRIGGERS_MAX} triggers, and as many events in cancelOn")]
+    TooManyTriggers,
+    #[error("it can have either batchEvents or debounce")]
+    BatchAndDebounce,
+    #[error("{name}: {cause}")]
+    Option { name: &'static str, cause: OptionError },
+}
+
+/// Why one option of a function is refused.
+#[derive(Debug, thiserror::Error)]
+enum OptionError {
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error(transparent)]
+    Expression(#[from] CompileError),
+    #[error(transparent)]
+    Span(#[from] SpanError),
+    #[error("{text:?} is no cron expression, such as \"TZ=Europe/Paris 0 9 * * 1\"; {cause}")]
+    Cron { text: String, cause: SpecError },
+    #[error("an event needs a name of at most {NAME_MAX} bytes")]
+    EventName,
+    #[error("it needs a period")]
+    NoPeriod,
+    #[error("it needs a limit of at least 1")]
+    NoLimit,
+    #[error("a function may have {CONCURRENCY_LIMITS_MAX} limits")]
+    TooManyLimits,
+    #[error("the scope {0:?} is not fn, env or account")]
+    Scope(String),
+    #[error("maxSize must be from 1 to {BATCH_MAX}")]
+    BatchSize,
+    #[error("the mode {0:?} is not skip or cancel")]
+    Mode(String),
+}
+
 /// Reads the functions of an app.
 ///
 /// # Errors
@@ -180,10 +225,10 @@ pub fn read_functions(app: &str, json: &str) -> Result<Vec<Arc<Function>>, Rejec
     }
     let (mut ids, mut bytes) = (BTreeSet::new(), 0);
     let functions = all.into_iter().map(|registered| {
-        let id = prose::cut(&registered.id, NAME_MAX);
+        let id = text::cut(&registered.id, NAME_MAX);
         let function = match ids.insert(id.clone()) {
             true => Function::new(app, registered),
-            false => Err("another function has the same id".to_owned()),
+            false => Err(FunctionError::SameId),
         };
         bytes += function.as_ref().map_or(0, Function::extra_bytes);
         if bytes > SETTINGS_BYTES_MAX {
@@ -196,21 +241,31 @@ pub fn read_functions(app: &str, json: &str) -> Result<Vec<Arc<Function>>, Rejec
     functions.collect()
 }
 
-fn expression(text: Option<&String>) -> Result<Option<Expression>, String> {
-    Expression::optional(text.map_or("", String::as_str), Variables::Event)
+fn expression(text: Option<&String>) -> Result<Option<Expression>, OptionError> {
+    Ok(Expression::optional(text.map_or("", String::as_str), Variables::Event)?)
 }
 
-fn optional_span(text: Option<&String>) -> Result<Option<Duration>, String> {
+fn optional_span(text: Option<&String>) -> Result<Option<Duration>, OptionError> {
     Ok(text.map(|text| span(text)).transpose()?.filter(|span| !span.is_zero()))
 }
 
 /// Reads an option, and names it in the error.
 fn option<T, U>(
-    name: &str,
+    name: &'static str,
     given: Option<T>,
-    read: impl FnOnce(T) -> Result<U, String>,
-) -> Result<Option<U>, String> {
-    given.map(read).transpose().map_err(|why| format!("{name}: {why}"))
+    read: impl FnOnce(T) -> Result<U, OptionError>,
+) -> Result<Option<U>, FunctionError> {
+    given.map(read).transpose().map_err(|cause| FunctionError::Option { name, cause })
+}
+
+/// As [`option`], for an option that is a list.
+fn list<T, U>(
+    name: &'static str,
+    given: impl IntoIterator<Item = T>,
+    read: impl FnMut(T) -> Result<U, OptionError>,
+) -> Result<Vec<U>, FunctionError> {
+    let all: Result<_, _> = given.into_iter().map(read).collect();
+    all.map_err(|cause| FunctionError::Option { name, cause })
 }
 
 impl Function {
@@ -218,17 +273,15 @@ impl Function {
         self.singleton.is_some()
     }
 
-    fn new(app: &str, mut it: Registered) -> Result<Self, String> {
+    fn new(app: &str, mut it: Registered) -> Result<Self, FunctionError> {
         if !(1..=NAME_MAX).contains(&it.id.len()) {
-            return Err(format!("it needs an id of at most {NAME_MAX} bytes"));
+            return Err(FunctionError::Id);
         }
-        let Step { runtime, retries } = it.steps.pop_first().ok_or("it has no step")?.1;
+        let Step { runtime, retries } = it.steps.pop_first().ok_or(FunctionError::NoStep)?.1;
         let retries = retries.and_then(|retries| retries.attempts).unwrap_or(RETRIES_DEFAULT);
         let (triggers, cancels) = (it.triggers.unwrap_or_default(), it.cancel.unwrap_or_default());
         if triggers.len().max(cancels.len()) > TRIGGERS_MAX {
-            return Err(format!(
-                "it may have {TRIGGERS_MAX} triggers, and as many events in cancelOn"
-            ));
+            return Err(FunctionError::TooManyTriggers);
         }
         let (crons, events): (Vec<_>, Vec<_>) =
             triggers.iter().partition(|trigger| trigger.cron.is_some());
@@ -237,7 +290,8 @@ impl Function {
         };
         let timeouts = it.timeouts.unwrap_or_default();
         let timeout = |text: &Option<String>| {
-            option("timeouts", text.as_deref(), span).map(Option::unwrap_or_default)
+            option("timeouts", text.as_deref(), |text| Ok(span(text)?))
+                .map(Option::unwrap_or_default)
         };
         let mut function = Self {
             app: app.to_owned(),
@@ -246,18 +300,9 @@ impl Function {
             // The type of the runtime does not tell: for a failure handler, the SDKs say "http" even with Connect.
             url: if runtime.url.starts_with("ws") { String::new() } else { runtime.url },
             attempts_max: retries.min(RETRIES_MAX) + 1,
-            triggers: option("triggers", Some(events), |all| {
-                all.into_iter().map(event_trigger).collect()
-            })?
-            .unwrap_or_default(),
-            crons: option("triggers", Some(crons), |all| {
-                all.into_iter().map(Options::cron).collect()
-            })?
-            .unwrap_or_default(),
-            cancel_on: option("cancelOn", Some(cancels), |all| {
-                all.iter().map(Options::cancel_on).collect()
-            })?
-            .unwrap_or_default(),
+            triggers: list("triggers", events, event_trigger)?,
+            crons: list("triggers", crons, Options::cron)?,
+            cancel_on: list("cancelOn", &cancels, Options::cancel_on)?,
             idempotency: option("idempotency", it.idempotency, |text| expression(Some(&text)))?
                 .flatten(),
             rate_limit: option("rateLimit", it.rate_limit, Options::rate)?,
@@ -274,7 +319,7 @@ impl Function {
             finish_timeout: timeout(&timeouts.finish)?,
         };
         if function.batch.is_some() && function.debounce.is_some() {
-            return Err("it can have either batchEvents or debounce".to_owned());
+            return Err(FunctionError::BatchAndDebounce);
         }
         // The SDKs say that `idempotency` overrides it.
         function.rate_limit.take_if(|_| function.idempotency.is_some());
@@ -299,6 +344,19 @@ impl Function {
 
     pub fn has_crons(&self) -> bool {
         !self.crons.is_empty()
+    }
+
+    /// Whether an earlier version would refuse one of its crons, and with that its whole app.
+    pub fn needs_new_nodes(&self) -> bool {
+        self.crons.iter().any(|trigger| trigger.cron.needs_new_nodes())
+    }
+
+    /// How long its options may hold back the run of a due time.
+    pub(crate) fn cron_delay(&self) -> Duration {
+        let jitter = self.crons.iter().map(|trigger| trigger.jitter).max();
+        let debounce = self.debounce.as_ref().map(|debounce| debounce.period);
+        let batch = self.batch.as_ref().map(|batch| batch.timeout);
+        jitter.unwrap_or_default().saturating_add(debounce.max(batch).unwrap_or_default())
     }
 
     /// What it does, in words. The counts are empty.
@@ -379,23 +437,22 @@ impl Function {
     }
 }
 
-fn concurrency(given: Value) -> Result<Vec<Concurrency>, String> {
+fn concurrency(given: Value) -> Result<Vec<Concurrency>, OptionError> {
     let all = match given {
         Value::Array(all) => all,
         Value::Number(limit) => vec![serde_json::json!({ "limit": limit })],
         one => vec![one],
     };
     if all.len() > CONCURRENCY_LIMITS_MAX {
-        return Err(format!("a function may have {CONCURRENCY_LIMITS_MAX} limits"));
+        return Err(OptionError::TooManyLimits);
     }
     let mut limits = Vec::new();
     for one in all {
-        let Options { key, limit, scope, .. } =
-            serde_json::from_value(one).map_err(|error| error.to_string())?;
+        let Options { key, limit, scope, .. } = serde_json::from_value(one)?;
         let is_shared = match scope.as_deref() {
             None | Some("fn" | "") => false,
             Some("env" | "account") => true,
-            Some(other) => return Err(format!("the scope {other:?} is not fn, env or account")),
+            Some(other) => return Err(OptionError::Scope(other.to_owned())),
         };
         let key = expression(key.as_ref())?;
         // For the SDKs, 0 is no limit.
@@ -409,27 +466,20 @@ fn concurrency(given: Value) -> Result<Vec<Concurrency>, String> {
 }
 
 impl Options {
-    fn event_name(&self) -> Result<String, String> {
+    fn event_name(&self) -> Result<String, OptionError> {
         let name = self.event.clone().filter(|name| (1..=NAME_MAX).contains(&name.len()));
-        name.ok_or_else(|| format!("an event needs a name of at most {NAME_MAX} bytes"))
+        name.ok_or(OptionError::EventName)
     }
 
-    fn period(&self) -> Result<Duration, String> {
-        Ok(optional_span(self.period.as_ref())?.ok_or("it needs a period")?)
+    fn period(&self) -> Result<Duration, OptionError> {
+        optional_span(self.period.as_ref())?.ok_or(OptionError::NoPeriod)
     }
 
-    fn cron(&self) -> Result<CronTrigger, String> {
+    fn cron(&self) -> Result<CronTrigger, OptionError> {
         let text = self.cron.clone().unwrap_or_default();
         // People switch a schedule off with a date that never comes.
-        let cron = Cron::parse(&text).map_err(|_| {
-            let zone = text.split_once("TZ=").and_then(|(_, rest)| rest.split(' ').next());
-            let advice = match zone.map(|zone| (zone, prose::typed::zone_name(zone))) {
-                Some((zone, Ok(name))) if name != zone => format!("; write the zone as {name}"),
-                Some((_, Err(mistake))) => format!("; {mistake}"),
-                _ => String::new(),
-            };
-            format!("{text:?} is no cron expression, such as \"TZ=Europe/Paris 0 9 * * 1\"{advice}")
-        })?;
+        let cron = Cron::of_function(&text)
+            .map_err(|cause| OptionError::Cron { text: text.clone(), cause })?;
         Ok(CronTrigger {
             text,
             cron,
@@ -437,7 +487,7 @@ impl Options {
         })
     }
 
-    fn cancel_on(&self) -> Result<CancelOn, String> {
+    fn cancel_on(&self) -> Result<CancelOn, OptionError> {
         let condition = self.r#if.clone().unwrap_or_default();
         Expression::optional(&condition, Variables::EventAndAsync)?;
         let timeout =
@@ -445,9 +495,8 @@ impl Options {
         Ok(CancelOn { event: self.event_name()?, condition, timeout })
     }
 
-    fn rate(self) -> Result<Rate, String> {
-        let limit =
-            self.limit.filter(|limit| *limit > 0).ok_or("it needs a limit of at least 1")?;
+    fn rate(self) -> Result<Rate, OptionError> {
+        let limit = self.limit.filter(|limit| *limit > 0).ok_or(OptionError::NoLimit)?;
         Ok(Rate {
             key: expression(self.key.as_ref())?,
             limit,
@@ -456,7 +505,7 @@ impl Options {
         })
     }
 
-    fn debounce(self) -> Result<Debounce, String> {
+    fn debounce(self) -> Result<Debounce, OptionError> {
         Ok(Debounce {
             key: expression(self.key.as_ref())?,
             period: self.period()?,
@@ -464,22 +513,22 @@ impl Options {
         })
     }
 
-    fn batch(self) -> Result<Batch, String> {
+    fn batch(self) -> Result<Batch, OptionError> {
         const TIMEOUT_DEFAULT: Duration = Duration::from_secs(60);
         let size_max = self.max_size.filter(|size| (1..=BATCH_MAX).contains(size));
         Ok(Batch {
             key: expression(self.key.as_ref())?,
             condition: expression(self.r#if.as_ref())?,
-            size_max: size_max.ok_or_else(|| format!("maxSize must be from 1 to {BATCH_MAX}"))?,
+            size_max: size_max.ok_or(OptionError::BatchSize)?,
             timeout: optional_span(self.timeout.as_ref())?.unwrap_or(TIMEOUT_DEFAULT),
         })
     }
 
-    fn singleton(self) -> Result<Singleton, String> {
+    fn singleton(self) -> Result<Singleton, OptionError> {
         let cancels = match self.mode.as_deref() {
             None | Some("skip") => false,
             Some("cancel") => true,
-            Some(other) => return Err(format!("the mode {other:?} is not skip or cancel")),
+            Some(other) => return Err(OptionError::Mode(other.to_owned())),
         };
         Ok(Singleton { key: expression(self.key.as_ref())?, cancels })
     }

@@ -35,9 +35,31 @@ pub(crate) const TIMER: &str = "inngest/scheduled.timer";
 /// The latest `ts`: the beginning of the year 2100. A later one is in another unit than milliseconds.
 const TS_MAX: i64 = 4_102_444_800_000;
 
-/// An event names so many of its unknown fields, with so many characters each.
+/// An event names this many of its unknown fields, with this many characters each.
 const UNKNOWN_NAMED: (usize, usize) = (20, 100);
-const NO_OBJECT: &str = "its data must be an object";
+
+/// Why an event is not valid.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum EventError {
+    #[error(transparent)]
+    Json(serde_json::Error),
+    #[error("it needs a name of at most {NAME_MAX} bytes")]
+    Name,
+    #[error("only the server sends events whose names begin with {INTERNAL}")]
+    Internal,
+    #[error("its id has more than {NAME_MAX} bytes")]
+    IdTooLong,
+    #[error("its ts {millis} is after the year 2100; it must be in milliseconds since 1970")]
+    TooLate { millis: i64 },
+    #[error("its data must be an object")]
+    NoObject,
+    #[error("its data cannot be read: {0}")]
+    Data(serde_json::Error),
+    #[error("its meta cannot be read: {0}")]
+    Meta(serde_json::Error),
+    #[error("it has {size} bytes, and may have {SIZE_MAX}")]
+    TooLarge { size: usize },
+}
 
 /// The id of the first event in a request. The following ones count up from it.
 #[derive(Clone, Copy)]
@@ -95,7 +117,7 @@ pub fn read(
         let event = if !function_id.is_empty() {
             written.into_invocation(function_id, id, now)
         } else if written.name.starts_with(INTERNAL) {
-            Err(format!("only the server sends events whose names begin with {INTERNAL}"))
+            Err(EventError::Internal)
         } else {
             written.into_event(id, now)
         };
@@ -106,46 +128,42 @@ pub fn read(
 
 impl Written<'_> {
     /// An event for one function. As the SDKs expect, its data has a field `_inngest`.
-    ///
-    /// # Errors
-    /// In words.
     pub(crate) fn into_invocation(
         self,
         function_id: &str,
         id: String,
         now: Timestamp,
-    ) -> Result<Event, String> {
-        let fields = self.data.map_or("{}", RawValue::get).strip_suffix('}').ok_or(NO_OBJECT)?;
+    ) -> Result<Event, EventError> {
+        let fields =
+            self.data.map_or("{}", RawValue::get).strip_suffix('}').ok_or(EventError::NoObject)?;
         let comma = if fields.trim_end() == "{" { "" } else { "," };
         let data = format!(r#"{fields}{comma}"_inngest":{{"fn_id":{}}}}}"#, quoted(function_id));
-        let data = RawValue::from_string(data).map_err(|error| error.to_string())?;
+        let data = RawValue::from_string(data).map_err(EventError::Json)?;
         let written = Written { name: INVOKED.to_owned(), data: Some(&data), ..self };
         Ok(Event { function_id: function_id.to_owned(), ..written.into_event(id, now)? })
     }
 
-    pub(crate) fn into_event(self, id: String, now: Timestamp) -> Result<Event, String> {
+    pub(crate) fn into_event(self, id: String, now: Timestamp) -> Result<Event, EventError> {
         if !(1..=NAME_MAX).contains(&self.name.len()) {
-            return Err(format!("it needs a name of at most {NAME_MAX} bytes"));
+            return Err(EventError::Name);
         }
         let own_id = self.id.unwrap_or_default();
         if own_id.len() > NAME_MAX {
-            return Err(format!("its id has more than {NAME_MAX} bytes"));
+            return Err(EventError::IdTooLong);
         }
         let data = self.data.map_or("{}", RawValue::get);
         if !data.starts_with('{') {
-            return Err(NO_OBJECT.to_owned());
+            return Err(EventError::NoObject);
         }
         // The Python SDK sends 0 for none.
         let millis = self.ts.filter(|millis| *millis != 0.0).map(|millis| millis as i64);
         if let Some(millis) = millis.filter(|millis| *millis > TS_MAX) {
-            return Err(format!(
-                "its ts {millis} is after the year 2100; it must be in milliseconds since 1970"
-            ));
+            return Err(EventError::TooLate { millis });
         }
         let mut rest = format!(r#""user":{}"#, self.user.map_or("{}", RawValue::get));
         rest.extend(self.v.map(|version| format!(r#","v":{}"#, quoted(&version))));
         let meta = self.meta.map(|meta| json_tree::parse(meta.get().as_bytes())).transpose();
-        let meta = meta.map_err(|error| format!("its meta cannot be read: {error}"))?;
+        let meta = meta.map_err(EventError::Meta)?;
         rest.extend(meta.map(|meta| format!(r#","meta":{}"#, with_final_sessions(meta))));
         let known_len = rest.len();
         rest.extend(
@@ -158,7 +176,7 @@ impl Written<'_> {
             nested(&json).map(|nested| (json, nested))
         };
         let named = self.unknown.iter().take(UNKNOWN_NAMED.0);
-        let named = Vec::from_iter(named.map(|(field, _)| prose::cut(field, UNKNOWN_NAMED.1)));
+        let named = Vec::from_iter(named.map(|(field, _)| text::cut(field, UNKNOWN_NAMED.1)));
         // An unknown field is no reason to refuse an event.
         let ((json, nested), unknown_fields, dropped_fields) = match with(&rest) {
             Err(_) if !named.is_empty() => (with(&rest[..known_len])?, Vec::new(), named),
@@ -180,12 +198,11 @@ impl Written<'_> {
 }
 
 /// An event within eight lists. The parser refuses more than 128 levels, and a call or the event of a failure adds some.
-fn nested(json: &[u8]) -> Result<Value, String> {
+fn nested(json: &[u8]) -> Result<Value, EventError> {
     if json.len() > SIZE_MAX {
-        return Err(format!("it has {} bytes, and may have {SIZE_MAX}", json.len()));
+        return Err(EventError::TooLarge { size: json.len() });
     }
-    json_tree::parse(&[&b"[[[[[[[["[..], json, &b"]]]]]]]]"[..]].concat())
-        .map_err(|error| format!("its data cannot be read: {error}"))
+    json_tree::parse(&[&b"[[[[[[[["[..], json, &b"]]]]]]]]"[..]].concat()).map_err(EventError::Data)
 }
 
 /// It does not depend on blanks, or on the order of fields.

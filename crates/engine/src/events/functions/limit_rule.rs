@@ -40,12 +40,12 @@ impl LimitRule {
         } else {
             None
         };
-        let key = || match Expression::optional(&given.key, Variables::Task)? {
-            Some(key) => Ok(key),
-            None => Expression::compile(KEY_DEFAULT, Variables::Task),
-        };
-        let key = mistake.map_or_else(key, Err);
-        Ok(Self { key: key.map_err(Rejection::InvalidArgument)?, given })
+        if let Some(mistake) = mistake {
+            return Err(Rejection::InvalidArgument(mistake));
+        }
+        let key = Expression::optional(&given.key, Variables::Task).transpose();
+        let key = key.unwrap_or_else(|| Expression::compile(KEY_DEFAULT, Variables::Task));
+        Ok(Self { key: key.map_err(|error| Rejection::invalid(error.to_string()))?, given })
     }
 
     pub(crate) fn covers(&self, subject: Subject, task_queue: &str, kind: &str) -> bool {

@@ -2,11 +2,12 @@
 //!
 //! - [`config`]: a function as an SDK registers it. [`catalog`]: all functions and rules of a namespace. [`rule`]: one rule for events.
 //!   [`limit_rule`]: one limit for workflows or activities.
-//! - [`event`], [`written`]: events as senders write them. [`expression`]: CEL over events.
+//! - [`event`], [`written`]: events as senders write them. [`cron`]: those of cron triggers. [`expression`]: CEL over events.
 //! - [`json`], [`when`]: values of the protocol.
 
 mod catalog;
 pub(crate) mod config;
+mod cron;
 pub mod event;
 mod expression;
 pub mod json;
@@ -20,10 +21,11 @@ use uuid::Uuid;
 
 pub use self::catalog::Catalog;
 pub use self::config::{Function, SETTINGS_BYTES_MAX, read_functions};
-pub use self::expression::{Expression, Variables};
+pub use self::expression::{CompileError, Expression, Variables};
 pub(crate) use self::expression::{Known, Work};
 pub use self::limit_rule::LimitRule;
 pub use self::rule::Rule;
+pub(crate) use self::rule::RuleError;
 pub use crate::values::formats::functions::Event;
 use crate::values::ids::Now;
 

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 
 use super::Event;
 use super::event::{NAME_MAX, Written};
-use super::expression::{Expression, Variables};
+use super::expression::{EvaluationError, Expression, Variables};
 use crate::events::functions::Work;
 use crate::machine::{Message, WorkflowTarget, json_payloads};
 use crate::values::limits::Limits;
@@ -18,6 +18,17 @@ pub struct Rule {
     pub(crate) condition: Option<Expression>,
     pub(super) workflow_id: Option<Expression>,
     input: Option<Expression>,
+}
+
+/// Why a rule cannot make a message of an event.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RuleError {
+    #[error("the expression for the workflow id gives none, or one that is too long")]
+    WorkflowId,
+    #[error(transparent)]
+    Input(#[from] EvaluationError),
+    #[error("the input has more than {bytes_max} bytes")]
+    InputTooLarge { bytes_max: usize },
 }
 
 impl Rule {
@@ -64,9 +75,6 @@ impl Rule {
     }
 
     /// The id of the workflow that gets an event, and the message to it.
-    ///
-    /// # Errors
-    /// In words.
     pub(crate) fn message(
         &self,
         event: &Event,
@@ -74,16 +82,14 @@ impl Rule {
         request_id: String,
         limits: &Limits,
         work: &mut Work,
-    ) -> Result<(String, Message), String> {
+    ) -> Result<(String, Message), RuleError> {
         let EventRule { name, workflow_type, task_queue, signal, .. } = &self.given;
         let workflow_id = self.workflow_id.as_ref().map_or_else(
             || format!("{name}-{}", event.id),
             |expression| expression.id(parsed, work),
         );
         if !(1..=limits.id_length_max).contains(&workflow_id.len()) {
-            return Err(
-                "the expression for the workflow id gives none, or one that is too long".to_owned()
-            );
+            return Err(RuleError::WorkflowId);
         }
         let input = match &self.input {
             Some(input) => input.value(parsed, work)?.to_string(),
@@ -93,7 +99,7 @@ impl Rule {
             }
         };
         if input.len() > limits.blob_size_error {
-            return Err(format!("the input has more than {} bytes", limits.blob_size_error));
+            return Err(RuleError::InputTooLarge { bytes_max: limits.blob_size_error });
         }
         let set = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
         let target = WorkflowTarget {

@@ -11,21 +11,22 @@ pub(crate) enum When {
     At(Timestamp),
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{text:?} is no span of time, such as 1h30m")]
+pub(crate) struct SpanError {
+    text: String,
+}
+
 /// A span that is not negative. JavaScript writes an empty text for zero.
-///
-/// # Errors
-/// In words.
-pub(crate) fn span(text: &str) -> Result<Duration, String> {
+pub(crate) fn span(text: &str) -> Result<Duration, SpanError> {
     let nanos = if text.is_empty() { Some(0) } else { parse_with_weeks(text) };
     let nanos = nanos.and_then(|nanos| u64::try_from(nanos).ok());
-    let nanos = nanos.ok_or_else(|| format!("{text:?} is no span of time, such as 1h30m"))?;
+    let nanos = nanos.ok_or_else(|| SpanError { text: text.to_owned() })?;
     Ok(Duration::from_nanos(nanos).min(DURATION_MAX))
 }
 
 impl When {
-    /// # Errors
-    /// In words.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, SpanError> {
         match text.parse::<jiff::Timestamp>() {
             Ok(date) => Ok(Self::At(Timestamp::from_millis(date.as_millisecond()))),
             Err(_) => span(text).map(Self::After),

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 /// In the order in which a list may have their values.
 const FIELDS: [&str; 7] = ["name", "data", "user", "meta", "id", "ts", "v"];
-/// An event keeps so many of its unknown fields.
+/// An event keeps this many of its unknown fields.
 const UNKNOWN_MAX: usize = 10_000;
 
 #[derive(Default)]

@@ -1,20 +1,22 @@
 //! Jobs that have failed for good, jobs that fail again and again, and schedulers that have stopped.
 
-use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason};
+use proto::steadfast::api::v1::{
+    Action, ActionKind, Condition, Level, Reason, RecurringKey, RecurringKind,
+};
 use proto::steadfast::jobs::v1::ErrorGroup;
 
 use super::{JobQueue, Trouble, action_on, jobs, key, verb};
 use crate::explain::Finding;
-use crate::explain::around::Surroundings;
+use crate::explain::context::ExplainContext;
 use crate::explain::words::{Target, Words, job_queue_link, say};
 use crate::jobs::REMOVED_FAILURES_FOR;
 use crate::machine::STUCK_AFTER;
 use crate::values::time::Timestamp;
 
-/// So many forms of one kind get a finding each.
+/// This many forms of one kind get a finding each.
 const FORMS_MAX: usize = 5;
 
-/// The condition of a job that has failed so many attempts, and has more.
+/// The condition of a job that has failed this many attempts, and has more.
 pub(super) fn condition_after(attempts: u32) -> Condition {
     if attempts >= STUCK_AFTER.unsigned_abs() { Condition::Stuck } else { Condition::Retrying }
 }
@@ -73,7 +75,7 @@ fn retry_all(queue: &JobQueue, finding: Finding, count: u64, form: &str) -> Find
     finding.can(say("Fix the cause.").strong().text(then), retry)
 }
 
-/// The failed jobs that the queue keeps.
+/// The failed jobs that the queue keeps. Those of recurring work have their own rule, by which a later success ends the problem.
 pub(super) fn failed(queue: &JobQueue) -> Vec<Trouble> {
     let (groups, has_more) = (&queue.errors.failed, queue.errors.has_more_failed);
     let kept = queue.described.counts.unwrap_or_default().failed;
@@ -97,16 +99,17 @@ pub(super) fn failed(queue: &JobQueue) -> Vec<Trouble> {
             finding(group.count, &group.form, with_error(group)).know(Level::Info, cut.clone());
         of_form(finding.know(Level::Info, times(group)), group).of_job(&group.job_id)
     };
+    let groups = Vec::from_iter(groups.iter().filter(|group| !group.is_recurring()));
     let (shown, rest) = groups.split_at(groups.len().min(FORMS_MAX));
     let others = rest.first().map(|first| {
         let count = rest.iter().map(|group| group.count).sum();
         Trouble::of(finding(count, "", say(" with other errors")), count).of_job(&first.job_id)
     });
-    shown.iter().map(one).chain(others).collect()
+    shown.iter().copied().map(one).chain(others).collect()
 }
 
 /// The jobs that were removed as soon as they had failed.
-pub(super) fn removed(queue: &JobQueue, around: &Surroundings) -> Vec<Trouble> {
+pub(super) fn removed(queue: &JobQueue, context: &ExplainContext) -> Vec<Trouble> {
     let one = |group: &ErrorGroup| {
         let sentence =
             subject(group.count, false).strong().text(" of ").words(job_queue_link(queue.name()));
@@ -127,9 +130,10 @@ pub(super) fn removed(queue: &JobQueue, around: &Surroundings) -> Vec<Trouble> {
         of_form(finding.todo(keep.text(" a count or an age.")), group)
     };
     let is_recent = |group: &&ErrorGroup| {
-        around.now.since(Timestamp::from_millis(group.last_at)) < REMOVED_FAILURES_FOR
+        context.now.since(Timestamp::from_millis(group.last_at)) < REMOVED_FAILURES_FOR
     };
-    queue.errors.removed.iter().filter(is_recent).take(FORMS_MAX).map(one).collect()
+    let groups = queue.errors.removed.iter().filter(|group| !group.is_recurring());
+    groups.filter(is_recent).take(FORMS_MAX).map(one).collect()
 }
 
 /// The jobs that have failed an attempt, and get another one.
@@ -144,7 +148,7 @@ pub(super) fn retrying(queue: &JobQueue) -> Vec<Trouble> {
         let most =
             say("The job ").code(&group.job_id).link(Target::Job(key(queue.name(), &group.job_id)));
         let most =
-            most.text(format!(" has failed {}.", prose::counted(group.attempts_made, "attempt")));
+            most.text(format!(" has failed {}.", text::counted(group.attempts_made, "attempt")));
         let finding =
             Finding::new(condition, Reason::JobFails, sentence.words(with_error(group)).text("."))
                 .know(Level::Warning, most)
@@ -167,7 +171,7 @@ pub(super) fn stopped_schedulers(queue: &JobQueue) -> Option<Trouble> {
         sentence.text(" has stopped").strong().text(": no worker has added its next job.");
     let since = Timestamp::from_millis(first.next_at());
     let others = (!others.is_empty()).then(|| {
-        say(&format!("So has each of {}.", prose::counted(others.len(), "other scheduler")))
+        say(&format!("So has each of {}.", text::counted(others.len(), "other scheduler")))
     });
     let finding = Finding::new(Condition::Stuck, Reason::ScheduleMissedRuns, sentence)
         .know(Level::Warning, say("Its last job was for ").time(since).text("."))
@@ -178,5 +182,11 @@ pub(super) fn stopped_schedulers(queue: &JobQueue) -> Option<Trouble> {
         )
         .todo(say("Upsert the scheduler again").strong().text(", or remove it."))
         .since(since);
-    Some(Trouble::of(finding, stopped.len() as u64))
+    let mut trouble = Trouble::of(finding, stopped.len() as u64);
+    // It becomes overdue later, and that is the same problem.
+    trouble.row.recurring = Some(RecurringKey {
+        job_queue: queue.name().to_owned(),
+        ..RecurringKey::new(RecurringKind::JobScheduler, &first.id)
+    });
+    Some(trouble)
 }

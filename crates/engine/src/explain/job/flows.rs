@@ -1,8 +1,8 @@
 //! Parents, and the descendants that they wait for.
 
-use prose::counted;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Reason, Text};
 use proto::steadfast::jobs::v1::Job;
+use text::counted;
 
 use super::{JobQueue, Trouble, job_link, jobs, verb};
 use crate::explain::Finding;
@@ -92,7 +92,7 @@ pub(super) fn waits_for_children(job: &Job, chain: Option<&Chain>) -> Finding {
     }
     let pending =
         if pending == 0 { "children that are not added yet".to_owned() } else { jobs(pending) };
-    let look = say("Look at its pending children.")
+    let advice = say("Look at its pending children.")
         .strong()
         .text(" One that has failed counts until somebody retries or removes it.");
     Finding::new(
@@ -100,7 +100,7 @@ pub(super) fn waits_for_children(job: &Job, chain: Option<&Chain>) -> Finding {
         Reason::WaitsForChild,
         say(&format!("It waits for {pending}.")).strong(),
     )
-    .todo(look)
+    .todo(advice)
 }
 
 /// The flow of the queue that is worst off. If it is dead, the count is that of the dead flows which begin here, and otherwise 0:

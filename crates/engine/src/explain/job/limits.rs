@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use prose::{counted, number};
 use proto::steadfast::api::v1::{ActionKind, Condition, Level, Reason};
 use proto::steadfast::jobs::v1::Group;
+use text::{counted, number};
 
 use super::{JobQueue, Trouble, action_on, jobs, key, signed, verb};
 use crate::explain::Finding;
-use crate::explain::around::{Surroundings, ready_count};
+use crate::explain::context::{ExplainContext, ready_count};
 use crate::explain::words::{Target, Words, job_queue_link, say};
 
 /// How many further groups an explanation names.
@@ -44,8 +44,8 @@ pub(super) fn paused(queue: &JobQueue) -> Option<Trouble> {
 }
 
 /// A limit that holds all jobs of the queue back.
-pub(super) fn of_queue(queue: &JobQueue, around: &Surroundings) -> Option<Trouble> {
-    queue.waits_since(around.now)?;
+pub(super) fn of_queue(queue: &JobQueue, context: &ExplainContext) -> Option<Trouble> {
+    queue.waits_since(context.now)?;
     let (described, active) = (&queue.described, queue.active_count());
     let max = described.settings.as_ref().and_then(|settings| settings.concurrency);
     let finding = if described.limited_ms > 0 {

@@ -12,9 +12,9 @@ mod workers;
 
 use std::time::Duration;
 
-use prose::{counted, number};
 use proto::steadfast::api::v1::{Action, ActionKind, Problem};
 use proto::steadfast::jobs::v1::{Errors, Groups, Job, JobKey, Queue, Scheduler};
+use text::{counted, number};
 
 pub use self::flows::{Chain, Member};
 pub use self::of_job::of_job;
@@ -23,11 +23,11 @@ use super::words::{Target, Words, job_queue_link, say};
 use super::{Finding, action};
 use crate::values::time::Timestamp;
 
-/// If no worker has taken a job for so long while jobs wait, an explanation says what keeps the workers.
+/// If no worker has taken a job for this long while jobs wait, an explanation says what keeps the workers.
 pub const NEGLECTED_AFTER: Duration = Duration::from_secs(60);
 /// Within this time, a worker that is there asks for a job.
 const SETTLED_AFTER: Duration = Duration::from_secs(5);
-/// Jobs that have failed for good need attention for so long, unless somebody retries or removes them.
+/// Jobs that have failed for good need attention for this long, unless somebody retries or removes them.
 pub const FAILURES_COUNT_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A job queue, as far as the rules need it. What the server has not read is empty.
@@ -107,7 +107,7 @@ fn jobs(count: u64) -> String {
     counted(number(signed(count)), "job")
 }
 
-/// The form of a verb for so many.
+/// The form of a verb for this many.
 fn verb(count: u64, one: &'static str, many: &'static str) -> &'static str {
     if count == 1 { one } else { many }
 }

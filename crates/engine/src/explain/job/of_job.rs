@@ -1,13 +1,13 @@
 //! Why one job is in its state.
 
-use prose::counted;
 use proto::steadfast::api::v1::{ActionKind, Condition, Explanation, Level, Reason};
 use proto::steadfast::jobs::v1::{Group, Job, JobState, OnFailure};
+use text::counted;
 
 use super::failures::{condition_after, of_stalls};
 use super::flows::{Chain, waits_for_children};
 use super::{JobQueue, action_on, key, limits, workers};
-use crate::explain::around::{Surroundings, ready_count};
+use crate::explain::context::{ExplainContext, ready_count};
 use crate::explain::words::{Target, Words, say};
 use crate::explain::{Finding, explanation, whole};
 use crate::values::time::Timestamp;
@@ -17,18 +17,18 @@ pub fn of_job(
     job: &Job,
     queue: &JobQueue,
     chain: Option<&Chain>,
-    around: &Surroundings,
+    context: &ExplainContext,
 ) -> Explanation {
     let open = || match job.state() {
-        JobState::Active => active(job, queue, around),
+        JobState::Active => active(job, queue, context),
         JobState::WaitingChildren => waits_for_children(job, chain),
-        JobState::Delayed if Timestamp::from_millis(job.due_at()) > around.now => {
+        JobState::Delayed if Timestamp::from_millis(job.due_at()) > context.now => {
             delayed(job, queue)
         }
-        _ => waiting(job, queue, chain, around),
+        _ => waiting(job, queue, chain, context),
     };
     let finding =
-        ended(job, queue, chain).or_else(|| whole::refuses_writes(around)).unwrap_or_else(open);
+        ended(job, queue, chain).or_else(|| whole::refuses_writes(context)).unwrap_or_else(open);
     let stalled = (job.stalled_count > 0 && of_stalls(job.error()).is_none()).then(|| {
         let times = counted(job.stalled_count, "time");
         say(&format!(
@@ -99,8 +99,8 @@ fn ended(job: &Job, queue: &JobQueue, chain: Option<&Chain>) -> Option<Finding> 
     Some(finding.know(Level::Warning, parent).know(Level::Warning, then).since(at))
 }
 
-fn active(job: &Job, queue: &JobQueue, around: &Surroundings) -> Finding {
-    if let Some(gone) = workers::gone(job, say("its lock"), queue, around) {
+fn active(job: &Job, queue: &JobQueue, context: &ExplainContext) -> Finding {
+    if let Some(gone) = workers::gone(job, say("its lock"), queue, context) {
         return gone;
     }
     let since = Timestamp::from_millis(job.started_at());
@@ -141,28 +141,33 @@ fn delayed(job: &Job, queue: &JobQueue) -> Finding {
         .can(promote, action_on(ActionKind::PromoteJob, queue.name(), &job.id))
 }
 
-fn waiting(job: &Job, queue: &JobQueue, chain: Option<&Chain>, around: &Surroundings) -> Finding {
+fn waiting(
+    job: &Job,
+    queue: &JobQueue,
+    chain: Option<&Chain>,
+    context: &ExplainContext,
+) -> Finding {
     let group = queue.groups.groups.iter().find(|group| Some(&group.id) == job.group.as_ref());
     let of_group = || limits::of_group(queue, group?);
     let lost_all = || {
-        workers::lost_locks(queue, around)
+        workers::lost_locks(queue, context)
             .filter(|lost| lost.row.count.unsigned_abs() >= queue.active_count())
     };
     let hindrance = limits::paused(queue)
         .map(|it| it.finding)
         .or_else(|| of_group().filter(|it| it.condition == Condition::Paused))
-        .or_else(|| workers::missing(queue, around).or_else(lost_all).map(|it| it.finding));
+        .or_else(|| workers::missing(queue, context).or_else(lost_all).map(|it| it.finding));
     if hindrance.is_none()
         && let Some(failing) = keeps_failing(job)
     {
         return failing;
     }
     let finding = hindrance
-        .or_else(|| limits::of_queue(queue, around).map(|it| it.finding))
+        .or_else(|| limits::of_queue(queue, context).map(|it| it.finding))
         .or_else(of_group)
-        .or_else(|| workers::silent(queue, around).map(|it| it.finding))
+        .or_else(|| workers::silent(queue, context).map(|it| it.finding))
         .unwrap_or_else(|| {
-            workers::in_turn(queue, ready_count(&queue.described), around)
+            workers::in_turn(queue, ready_count(&queue.described), context)
                 .know(Level::Info, place(job, group))
         });
     let doomed = match (chain, &job.deferred_error) {

@@ -7,7 +7,7 @@ use super::{
     FAILURES_COUNT_FOR, JobQueue, SETTLED_AFTER, Trouble, failures, flows, jobs, jobs_wait_since,
     key, limits, verb, workers,
 };
-use crate::explain::around::{Surroundings, ready_count};
+use crate::explain::context::{ExplainContext, ready_count};
 use crate::explain::words::{Target, Words, job_queue_link, say};
 use crate::explain::{Finding, explanation, whole};
 use crate::jobs::REMOVED_FAILURES_FOR;
@@ -55,26 +55,26 @@ pub fn suspicion(queue: &Queue, now: Timestamp) -> (Suspicion, Option<Timestamp>
 }
 
 /// All that applies. What stops jobs comes first, then what holds them back, then what has failed, and then what goes on by itself.
-fn troubles(queue: &JobQueue, around: &Surroundings) -> Vec<Trouble> {
-    let (limit, groups) = (limits::of_queue(queue, around), limits::of_groups(queue));
+fn troubles(queue: &JobQueue, context: &ExplainContext) -> Vec<Trouble> {
+    let (limit, groups) = (limits::of_queue(queue, context), limits::of_groups(queue));
     let held = groups.as_ref().map_or(0, |groups| groups.row.count.unsigned_abs());
     let free = ready_count(&queue.described).saturating_sub(held);
-    let is_due = queue.described.due_at.is_some_and(|at| Timestamp::from_millis(at) <= around.now);
+    let is_due = queue.described.due_at.is_some_and(|at| Timestamp::from_millis(at) <= context.now);
     let needs_worker = free > 0 || is_due;
     let stop = limits::paused(queue)
-        .or_else(|| workers::missing(queue, around).filter(|_| needs_worker))
-        .or_else(|| workers::silent(queue, around).filter(|_| needs_worker && limit.is_none()));
+        .or_else(|| workers::missing(queue, context).filter(|_| needs_worker))
+        .or_else(|| workers::silent(queue, context).filter(|_| needs_worker && limit.is_none()));
     let turn = (needs_worker && stop.is_none() && limit.is_none())
-        .then(|| Trouble::of(workers::in_turn(queue, free, around), 0));
+        .then(|| Trouble::of(workers::in_turn(queue, free, context), 0));
     // Groups that hold back only some of the jobs are not why the others wait.
     let (all_groups, some_groups) = if free == 0 { (groups, None) } else { (None, groups) };
     let mut all = Vec::from_iter(stop);
-    all.extend(workers::lost_locks(queue, around));
+    all.extend(workers::lost_locks(queue, context));
     all.extend(flows::of_queue(queue));
     all.extend(failures::retrying(queue));
     all.extend(failures::stopped_schedulers(queue));
     all.extend(limit.into_iter().chain(all_groups));
-    all.extend(failures::failed(queue).into_iter().chain(failures::removed(queue, around)));
+    all.extend(failures::failed(queue).into_iter().chain(failures::removed(queue, context)));
     all.extend(turn.into_iter().chain(some_groups));
     all.sort_by_key(|trouble| urgency(&trouble.finding, free));
     all
@@ -96,9 +96,9 @@ fn urgency(finding: &Finding, free: u64) -> u8 {
 }
 
 /// Explains a queue.
-pub fn of_queue(queue: &JobQueue, around: &Surroundings) -> Explanation {
-    let troubles = troubles(queue, around).into_iter().map(|trouble| trouble.finding);
-    let mut findings = whole::refuses_writes(around).into_iter().chain(troubles);
+pub fn of_queue(queue: &JobQueue, context: &ExplainContext) -> Explanation {
+    let troubles = troubles(queue, context).into_iter().map(|trouble| trouble.finding);
+    let mut findings = whole::refuses_writes(context).into_iter().chain(troubles);
     let first = findings.next().unwrap_or_else(|| nothing_wrong(queue));
     let others = findings.take(OTHERS_MAX);
     explanation(vec![others.fold(first, |first, other| first.know(other.level(), other.sentence))])
@@ -119,7 +119,11 @@ fn nothing_wrong(queue: &JobQueue) -> Finding {
     });
     let old = (counts.failed > 0).then(|| {
         let failed = say(&jobs(counts.failed)).link(Target::FailedJobs(key(queue.name(), "")));
-        failed.text(" failed more than a day ago.")
+        failed.text(if queue.errors.failed.is_empty() {
+            " failed more than a day ago."
+        } else {
+            " failed earlier."
+        })
     });
     Finding::new(
         Condition::Running,
@@ -133,7 +137,7 @@ fn nothing_wrong(queue: &JobQueue) -> Finding {
 }
 
 /// The rows of a queue, the most important first. Those of the level `Info` are about what holds jobs back as designed.
-pub fn problems(queue: &JobQueue, around: &Surroundings) -> Vec<Problem> {
+pub fn problems(queue: &JobQueue, context: &ExplainContext) -> Vec<Problem> {
     let problem = |Trouble { finding, row }: Trouble| {
         let level = match finding.condition {
             _ if row.count == 0 => return None,
@@ -159,7 +163,7 @@ pub fn problems(queue: &JobQueue, around: &Surroundings) -> Vec<Problem> {
             ..row
         })
     };
-    troubles(queue, around).into_iter().filter_map(problem).collect()
+    troubles(queue, context).into_iter().filter_map(problem).collect()
 }
 
 /// The sentence and the detail of a queue without a worker, as those of a task queue.

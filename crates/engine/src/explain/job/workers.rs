@@ -1,12 +1,13 @@
 //! Workers that are missing, gone, silent or busy.
 
-use prose::counted;
 use proto::steadfast::api::v1::{Condition, Level, Reason};
 use proto::steadfast::jobs::v1::Job;
+use text::counted;
 
 use super::{JobQueue, NEGLECTED_AFTER, SETTLED_AFTER, Trouble, Workers, job_link, jobs, verb};
 use crate::explain::Finding;
-use crate::explain::around::{Surroundings, ready_count};
+use crate::explain::context::{ExplainContext, ready_count};
+use crate::explain::recurring::CRONTAB_QUEUE_PREFIX;
 use crate::explain::words::{Words, job_queue_link, say};
 use crate::values::time::Timestamp;
 
@@ -14,31 +15,40 @@ fn has_none(queue: &JobQueue) -> bool {
     queue.workers.is_some_and(|workers| workers.count == 0)
 }
 
-fn start_a_worker() -> Words {
-    say("Start a worker.")
-        .strong()
+/// Other queues may have such a name, too.
+fn start_a_worker(queue: &JobQueue) -> Words {
+    let start = say("Start a worker.").strong();
+    if !queue.name().starts_with(CRONTAB_QUEUE_PREFIX) {
+        return start;
+    }
+    start.text(" For a crontab, that is its runner, ").code("steadfast cron FILE").text(".")
+}
+
+fn start_or_check(queue: &JobQueue) -> Words {
+    start_a_worker(queue)
         .text(" If one runs, check that it has the same queue, prefix and namespace.")
 }
 
 /// Jobs wait, and no worker is connected.
-pub(super) fn missing(queue: &JobQueue, around: &Surroundings) -> Option<Trouble> {
-    let since =
-        queue.waits_since(around.now).filter(|_| has_none(queue) && !around.has_just_started())?;
+pub(super) fn missing(queue: &JobQueue, context: &ExplainContext) -> Option<Trouble> {
+    let since = queue
+        .waits_since(context.now)
+        .filter(|_| has_none(queue) && !context.has_just_started())?;
     let sentence = say("No worker is connected to the queue ").words(job_queue_link(queue.name()));
     let finding = Finding::new(Condition::Stuck, Reason::NoJobWorker, sentence.text(".").strong())
         .know(Level::Warning, say("Jobs have been waiting since ").time(since).text("."))
-        .todo(start_a_worker())
+        .todo(start_or_check(queue))
         .since(since);
     // Delayed jobs that are due do not count as waiting yet.
     Some(Trouble::of(finding, ready_count(&queue.described).max(1)))
 }
 
 /// When the lock of an active job has ended, if it has. After a restart, each lock has its full time again.
-fn lost_since(job: &Job, around: &Surroundings) -> Option<Timestamp> {
+fn lost_since(job: &Job, context: &ExplainContext) -> Option<Timestamp> {
     let until = Timestamp::from_millis(job.locked_until?);
-    let may_return = around.has_just_started()
-        && Timestamp::from_millis(job.started_at()) < around.server_started;
-    (until < around.now && !may_return).then_some(until)
+    let may_return = context.has_just_started()
+        && Timestamp::from_millis(job.started_at()) < context.server_started;
+    (until < context.now && !may_return).then_some(until)
 }
 
 /// "The worker `exports-2`"
@@ -51,9 +61,9 @@ pub(super) fn gone(
     job: &Job,
     lock: Words,
     queue: &JobQueue,
-    around: &Surroundings,
+    context: &ExplainContext,
 ) -> Option<Finding> {
-    let since = lost_since(job, around)?;
+    let since = lost_since(job, context)?;
     let sentence =
         worker_of(job).text(" has not extended ").words(lock).text(" since ").time(since);
     let sentence = sentence.text(", and may have died or be blocked.").strong();
@@ -62,7 +72,7 @@ pub(super) fn gone(
             say("Nothing.").strong().text(" A free worker gets the job when the stall is noticed.")
         }
         _ if has_none(queue) => {
-            say("Start a worker.").strong().text(" None is connected. It then gets the job.")
+            start_a_worker(queue).text(" None is connected. It then gets the job.")
         }
         _ => say("Look at that worker.").strong().text(" The next free worker gets the job."),
     };
@@ -70,22 +80,22 @@ pub(super) fn gone(
 }
 
 /// The active jobs whose locks have ended.
-pub(super) fn lost_locks(queue: &JobQueue, around: &Surroundings) -> Option<Trouble> {
-    let lost = Vec::from_iter(queue.active.iter().filter(|job| lost_since(job, around).is_some()));
+pub(super) fn lost_locks(queue: &JobQueue, context: &ExplainContext) -> Option<Trouble> {
+    let lost = Vec::from_iter(queue.active.iter().filter(|job| lost_since(job, context).is_some()));
     let job = lost.iter().min_by_key(|job| job.locked_until)?;
     let lock = say("its lock of the job ").words(job_link(queue.name(), job)).text(" in ");
-    let finding = gone(job, lock.words(job_queue_link(queue.name())), queue, around)?;
+    let finding = gone(job, lock.words(job_queue_link(queue.name())), queue, context)?;
     let count = lost.len() as u64;
     let all = (count > 1).then(|| say(&format!("The locks of {} have ended.", jobs(count))));
     Some(Trouble::of(finding.know(Level::Warning, all), count).of_job(&job.id))
 }
 
 /// Workers have announced themselves, but none has a job or asks for one.
-pub(super) fn silent(queue: &JobQueue, around: &Surroundings) -> Option<Trouble> {
+pub(super) fn silent(queue: &JobQueue, context: &ExplainContext) -> Option<Trouble> {
     let workers =
         queue.workers.filter(|it| it.count > 0 && !it.is_one_idle && queue.active_count() == 0)?;
     let since =
-        queue.waits_since(around.now).filter(|since| around.now.since(*since) > SETTLED_AFTER)?;
+        queue.waits_since(context.now).filter(|since| context.now.since(*since) > SETTLED_AFTER)?;
     let (count, of) = (workers.count as u64, job_queue_link(queue.name()));
     let sentence =
         say(&format!("The {} of ", verb(count, "worker", "workers"))).words(of).text(verb(
@@ -104,17 +114,17 @@ pub(super) fn silent(queue: &JobQueue, around: &Surroundings) -> Option<Trouble>
     Some(Trouble::of(finding, ready_count(&queue.described).max(1)))
 }
 
-/// Nothing but the workers keeps so many jobs waiting. 0 stands for a delayed job that is due.
-pub(super) fn in_turn(queue: &JobQueue, count: u64, around: &Surroundings) -> Finding {
+/// Nothing but the workers keeps this many jobs waiting. 0 stands for a delayed job that is due.
+pub(super) fn in_turn(queue: &JobQueue, count: u64, context: &ExplainContext) -> Finding {
     let waiting = |sentence: Words| {
         Finding::new(Condition::Waiting, Reason::WaitsForTurn, sentence.text(".").strong())
     };
-    let (name, since) = (job_queue_link(queue.name()), queue.waits_since(around.now));
-    let waited = since.map(|since| around.now.since(since)).unwrap_or_default();
+    let (name, since) = (job_queue_link(queue.name()), queue.waits_since(context.now));
+    let waited = since.map(|since| context.now.since(since)).unwrap_or_default();
     if has_none(queue) {
         let known = say("The server has just started, so its workers may still be connecting.");
         let finding = waiting(say("No worker is connected to the queue ").words(name).text(" yet"));
-        return finding.know(Level::Info, known).todo(start_a_worker());
+        return finding.know(Level::Info, known).todo(start_or_check(queue));
     }
     let subject = match count {
         0 => say("A job is due, and waits"),

@@ -1,8 +1,8 @@
 //! Problems that involve jobs and functions: workflows that wait for jobs, apps that do not answer, and runs that have failed.
 
-use prose::counted;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Problem, Reason};
 use proto::temporal::api::common::v1::WorkflowExecution;
+use text::counted;
 
 use super::{Group, LostAttempts, lost};
 use crate::explain::words::{Target, Words, job_queue_link, say};

@@ -112,7 +112,7 @@ impl Hour {
         self.point(now).waits.add(waited);
     }
 
-    /// So many workflows are stuck now.
+    /// This many workflows are stuck now.
     pub fn stuck(&mut self, count: u64) {
         if let Some(point) = self.points.last_mut() {
             point.stuck = u32::try_from(count).unwrap_or(u32::MAX);

@@ -7,7 +7,7 @@ use proto::steadfast::jobs::v1::{Event, Job, JobState, NewJob};
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
-use crate::jobs::transaction::{Decided, Queue, Transaction, job_event};
+use crate::jobs::transaction::{Decided, Queue, Transaction, decode, job_event};
 use crate::values::formats::queue_set::{JobNumber, StoredJob};
 
 /// What has become of a new job.
@@ -95,6 +95,10 @@ impl Transaction<'_> {
         let mut job = self.new_job(queue, (number, id.clone()), new);
         job.requester.clone_from(&self.batch.requester);
         self[queue].is_awaited |= job.requester.is_some();
+        if job.schedule_id().is_some() {
+            job.stored.action = Some(Box::new(decode(self.batch.action.clone())?));
+            self.open_scheduled(&job)?;
+        }
         self.insert(job, new)?;
         Ok(Added::As(id))
     }

@@ -3,6 +3,7 @@
 use proto::steadfast::jobs::v1::{
     ChangeData, ChangeDelay, ChangePriority, Event, JobState, Progress, Retry,
 };
+use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
 
 use crate::jobs::job::{OpenJob, Side, position_of};
 use crate::jobs::refusal::Refusal;
@@ -70,6 +71,12 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    pub(super) fn terminate(&mut self, id: &str) -> Decided<()> {
+        let job = self.job(id)?;
+        job.expect(JobState::Active)?;
+        self.end_early(job, Status::Terminated, "terminated on request")
+    }
+
     pub(super) fn retry(&mut self, retry: &Retry) -> Decided<()> {
         self.check_guard(&retry.id)?;
         let mut job = self.job(&retry.id)?;
@@ -89,11 +96,15 @@ impl Transaction<'_> {
     pub(super) fn run_again(&mut self, job: &mut OpenJob, side: Side) -> Decided<()> {
         (job.started_at, job.finished_at, job.stored.is_withdrawn) = (None, None, false);
         job.then_error = None;
+        job.stored.retried_at = Some(self.time.of_jobs);
+        job.stored.set_end_status(Status::Unspecified);
         match job.state() {
             JobState::Completed => job.result = None,
             _ => job.error = None,
         }
-        self.move_to_wait(job, side)
+        self.move_to_wait(job, side)?;
+        self.open_run(job)?;
+        self.open_scheduled(job)
     }
 }
 

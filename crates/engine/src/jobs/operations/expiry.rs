@@ -4,7 +4,7 @@ use crate::jobs::keys;
 use crate::jobs::transaction::{Decided, PAGE, Transaction};
 use crate::values::formats::queue_set::{Expiring, StoredFlow};
 
-/// After a restart, callers have so long to send their operations again, however long the server was away.
+/// After a restart, callers have this long to send their operations again, however long the server was away.
 const SESSIONS_STAY_MS: i64 = 10 * 60 * 1000;
 
 impl Transaction<'_> {
@@ -48,6 +48,11 @@ impl Transaction<'_> {
         }
         if at > self.time.now {
             return self.expire(&key, at);
+        }
+        if keys::is_timer_row(&key) {
+            return self.fire_timer(key);
+        } else if keys::is_schedule_row(&key) {
+            return self.review_schedule(key);
         }
         if keys::flows().range().contains(&key)
             && let Some(flow) =

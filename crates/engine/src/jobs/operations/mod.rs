@@ -2,6 +2,7 @@
 
 mod add;
 mod change;
+mod change_scheduler;
 mod deduplication;
 mod distant;
 mod events;
@@ -15,18 +16,20 @@ mod parts;
 mod removal;
 mod remove;
 mod report;
+mod runs;
+mod scheduled;
 mod scheduler;
 mod settings;
 mod stalled;
 mod steps;
 mod take;
 mod tell;
+mod timeouts;
 
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Changed, Counted, Ids, JobId, Note, Nothing, outcome};
 
 pub(super) use self::events::{event_id, events_max};
-pub(super) use self::scheduler::{allows_job, cron_of, last_job_id, zone_name};
 pub(super) use self::steps::REMOVAL;
 use super::refusal::Refusal;
 use super::transaction::{Decided, Transaction};
@@ -60,6 +63,7 @@ impl Transaction<'_> {
                     Some(_) => Out::Changed(removed),
                 })
             }
+            Kind::Terminate(job) => self.terminate(&job.id).map(done),
             Kind::Detach(job) => self.detach(&job.id).map(changed),
             Kind::Pause(_) => self.set_paused(true).map(done),
             Kind::Resume(_) => self.set_paused(false).map(done),
@@ -75,6 +79,7 @@ impl Transaction<'_> {
                 self.upsert_scheduler(scheduler).map(Out::Scheduled)
             }
             Kind::AdvanceScheduler(advance) => self.advance_scheduler(advance).map(Out::Scheduled),
+            Kind::ChangeScheduler(change) => self.change_scheduler(change).map(Out::Scheduled),
             Kind::RemoveScheduler(scheduler) => self.remove_scheduler(&scheduler.id).map(changed),
             Kind::Publish(publish) => self.publish(publish).map(Out::Events),
             Kind::TrimEvents(trim) => self.trim_events(trim.keep).map(Out::Changed),

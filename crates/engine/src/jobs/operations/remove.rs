@@ -5,18 +5,20 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use proto::steadfast::jobs::v1::{Changed, ChildState, JobKey, JobState, Remove};
+use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
 
 use crate::jobs::job::OpenJob;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, PAGE, Queue, Stop, Transaction, decode};
 use crate::jobs::{keys, set_of};
+use crate::values::formats::machine::JobAction;
 use crate::values::formats::queue_set::{ChildQueue, StepKind, note};
 
 /// A job by its queue and its number. Its removal may change others, so each is loaded when its turn comes.
 type Member = (Queue, u64);
 type Descendant = ((u32, u64), u64, ChildQueue);
 
-/// One transaction removes at most so many descendants, for a caller that can wait for the steps of a removal.
+/// One transaction removes at most this many descendants, for a caller that can wait for the steps of a removal.
 const AT_ONCE: usize = 5 * PAGE;
 /// The same for any other caller.
 const AT_ONCE_MAX: usize = 50 * PAGE;
@@ -34,7 +36,10 @@ impl Transaction<'_> {
             Some(_) => Err(Refusal::Locked(job.id.clone())),
             None => Ok(true),
         };
-        unless_locked(self, &job)?;
+        // A hung job would block its schedule for ever.
+        if job.schedule_id().is_none() {
+            unless_locked(self, &job)?;
+        }
         let max = if remove.in_steps { AT_ONCE } else { AT_ONCE_MAX };
         let below = match remove.keep_children {
             true => Some(Vec::new()),
@@ -51,14 +56,24 @@ impl Transaction<'_> {
         Ok(Changed { count: 1, flow, ..Changed::default() })
     }
 
-    /// The requester of the batch no longer wants its job. If a worker has the job, that attempt goes on, and is the last.
-    /// Otherwise its children go with it, except those that run.
+    /// The requester of the batch no longer wants its job. If a worker has the job of a workflow, that attempt goes on, and is the
+    /// last. That of a schedule ends at once, and keeps its log. Otherwise its children go with it, except those that run.
     pub(super) fn withdraw(&mut self, remove: &Remove) -> Decided<()> {
         let job = self.find_in(&self.operation.queue, &remove.id)?;
         let is_its =
             |job: &OpenJob| job.requester == self.batch.requester && job.finished_at.is_none();
         let Some(mut job) = job.filter(is_its) else { return Ok(()) };
-        if self.valid_lock(&job).is_some() {
+        if job.schedule_id().is_some() {
+            let (status, why) = match decode::<JobAction>(self.batch.action.clone())?.terminates {
+                true => (Status::Terminated, "terminated by the schedule's overlap policy"),
+                false => (Status::Canceled, "canceled by the schedule's overlap policy"),
+            };
+            if job.attempts_started > 0 && job.state() != JobState::WaitingChildren {
+                return self.end_early(job, status, why);
+            }
+            job.stored.set_end_status(status);
+            self.save(&mut job);
+        } else if self.valid_lock(&job).is_some() {
             job.stored.is_withdrawn = true;
             self.save(&mut job);
             return Ok(());

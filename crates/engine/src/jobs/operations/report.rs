@@ -7,6 +7,7 @@ use proto::steadfast::jobs::v1::{
     Postpone, Release, Take, Taken,
 };
 use proto::temporal::api::common::v1::RetryPolicy;
+use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
 
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::refusal::Refusal;
@@ -67,8 +68,26 @@ impl Transaction<'_> {
     }
 
     pub(super) fn fail(&mut self, fail: &Fail) -> Decided<Ended> {
-        let mut job = self.job(&fail.id)?;
+        let job = self.job(&fail.id)?;
         self.check_lock(&job, fail.token.as_deref())?;
+        let queue = job.queue;
+        let state = self.fail_attempt(job, fail)?;
+        self.ended(queue, state, fail.next.as_ref())
+    }
+
+    /// Fails a job for good, whatever it does and however many attempts it has left.
+    pub(super) fn end_early(&mut self, mut job: OpenJob, status: Status, why: &str) -> Decided<()> {
+        if job.lock.is_some() {
+            job.note_failure(Some(why), self.time.of_jobs);
+        }
+        job.error = Some(why.to_owned());
+        job.stored.set_end_status(status);
+        self.take_out(&mut job)?;
+        self.finish_job(job, End { is_unrecoverable: true, ..End::of(JobState::Failed) })
+    }
+
+    /// Returns the new state of the job.
+    pub(super) fn fail_attempt(&mut self, mut job: OpenJob, fail: &Fail) -> Decided<JobState> {
         job.error = Some(cut(&fail.error).to_owned());
         job.stack_traces = latest(&fail.stack_traces);
         job.note_failure(Some(&fail.error), self.time.of_jobs);
@@ -78,6 +97,9 @@ impl Transaction<'_> {
         let queue = job.queue;
         let Some(delay_ms) = self.retry_delay(&job, fail) else {
             self.take_out(&mut job)?;
+            if fail.is_timeout {
+                job.stored.set_end_status(Status::TimedOut);
+            }
             let state = JobState::Failed;
             self.finish_job(
                 job,
@@ -89,7 +111,7 @@ impl Transaction<'_> {
                     is_unrecoverable: fail.is_unrecoverable,
                 },
             )?;
-            return self.ended(queue, state, fail.next.as_ref());
+            return Ok(state);
         };
         job.attempts_made = job.attempts_made.saturating_add(1);
         self.add_retrying(&mut job);
@@ -102,13 +124,23 @@ impl Transaction<'_> {
             let side = Side::of_lifo(job.lifo && job.priority == 0);
             self.move_to_wait(&mut job, side)?;
         }
-        self.ended(queue, job.state(), fail.next.as_ref())
+        Ok(job.state())
     }
 
     /// In milliseconds. `None` if the job has failed for good.
     fn retry_delay(&mut self, job: &OpenJob, fail: &Fail) -> Option<u64> {
         let attempt = job.attempts_made.saturating_add(1);
         let no_retry = fail.no_retry || fail.is_unrecoverable;
+        let of_policy = |policy: &RetryPolicy| {
+            retry::next_interval(policy, attempt.try_into().unwrap_or(i32::MAX), None)
+        };
+        // No worker knows the policy of a schedule's action, so a worker's delay does not count.
+        if let Some(policy) = job.stored.action.as_ref().and_then(|it| it.retry_policy.as_ref()) {
+            let is_final = no_retry
+                || attempt >= job.attempts
+                || policy.non_retryable_error_types.contains(&fail.error_type);
+            return u64::try_from(of_policy(policy).as_millis()).ok().filter(|_| !is_final);
+        }
         if no_retry || fail.retry_in_ms.is_some() || attempt >= job.attempts {
             return fail.retry_in_ms.filter(|_| !no_retry);
         }
@@ -118,8 +150,11 @@ impl Transaction<'_> {
             backoff_coefficient: if exponential { 2.0 } else { 1.0 },
             ..RetryPolicy::default()
         };
-        let interval = retry::next_interval(&policy, attempt.try_into().unwrap_or(i32::MAX), None);
-        interval.mul_f64(1.0 - jitter * self.chance.fraction()).as_millis().try_into().ok()
+        of_policy(&policy)
+            .mul_f64(1.0 - jitter * self.chance.fraction())
+            .as_millis()
+            .try_into()
+            .ok()
     }
 
     pub(super) fn postpone(&mut self, postpone: &Postpone) -> Decided<()> {
@@ -186,6 +221,8 @@ impl Transaction<'_> {
         (job.finished_at, job.deferred_error, job.failed_child) = (Some(time), None, None);
         self.remove_retrying(&job);
         job.stored.is_retrying = false;
+        job.stored.is_orphan =
+            !is_completed && job.scheduler_id.is_some() && self.scheduler_of(&job)?.is_none();
         self.release_deduplication(&job)?;
         self.tell_parent(&mut job, end.state)?;
         self.tell_end(&job, &end)?;
@@ -203,6 +240,9 @@ impl Transaction<'_> {
             self.put_in_by_time(&mut job, end.state, time)?;
             self.keep_only(queue, end.state, keep)?;
         }
+        job.set_state(end.state);
+        self.close_run(&job)?;
+        self.close_scheduled(&job)?;
         if is_completed {
             self.emit(
                 queue,

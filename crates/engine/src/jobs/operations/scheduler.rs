@@ -5,40 +5,19 @@
 
 use proto::steadfast::jobs::v1::{AdvanceScheduler, JobState, Json, NewJob, Scheduled, Scheduler};
 
+use super::runs::skipped;
+use crate::jobs::due_times::{
+    DueTimes, allows_job, cron_of, job_id, job_id_prefix, last_job_id, next_in, zone_name,
+};
 use crate::jobs::job::OpenJob;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Queue, Transaction, job_event, later, until};
 use crate::owned_rows::key;
-use crate::values::cron::Cron;
 
 /// How many further times are tried if their jobs exist already.
 const TIMES_TRIED: usize = 32;
 /// A time that is at most this far ahead may have passed when a read of the store ends.
 const NEAR_MS: u64 = 1000;
-
-/// The pattern of a scheduler, if the server must read it.
-pub(in crate::jobs) fn cron_of(scheduler: &Scheduler) -> Result<Option<Cron>, Refusal> {
-    let Some(pattern) = scheduler.pattern.as_ref().filter(|_| scheduler.next_options.is_none())
-    else {
-        return Ok(None);
-    };
-    let zone = zone_name(scheduler)?;
-    let invalid = |_| {
-        Refusal::invalid(format!(
-            "{pattern:?} in {zone} is no cron expression of five fields in a known time zone"
-        ))
-    };
-    Cron::parse(&format!("CRON_TZ={zone} {pattern}")).map(Some).map_err(invalid)
-}
-
-/// Its time zone as IANA spells it.
-pub(in crate::jobs) fn zone_name(scheduler: &Scheduler) -> Result<String, Refusal> {
-    match scheduler.time_zone.as_deref() {
-        None | Some("" | "Local") => Ok("UTC".to_owned()),
-        Some(typed) => prose::typed::zone_name(typed)
-            .map_err(|mistake| Refusal::invalid(format!("timeZone: {mistake}"))),
-    }
-}
 
 /// The scheduler with a zone that nodes of all releases can read, if the server must read it.
 fn with_exact_zone(scheduler: &Scheduler) -> Result<Scheduler, Refusal> {
@@ -52,27 +31,12 @@ fn with_exact_zone(scheduler: &Scheduler) -> Result<Scheduler, Refusal> {
     Ok(Scheduler { time_zone, ..scheduler.clone() })
 }
 
-/// The form of BullMQ, whose workers rely on it.
-fn job_id(scheduler: &Scheduler, at: i64) -> String {
-    format!("{}{at}", job_id_prefix(scheduler))
-}
-
-fn job_id_prefix(scheduler: &Scheduler) -> String {
-    format!("repeat:{}:", scheduler.id)
-}
-
-pub(in crate::jobs) fn last_job_id(scheduler: &Scheduler) -> Option<String> {
-    scheduler.next_at.map(|at| job_id(scheduler, later(at, scheduler.id_shift_ms)))
-}
-
 /// The time after `last`, or the first one. Times that have passed are left out.
 fn next_time(scheduler: &Scheduler, last: Option<i64>, now: i64) -> Result<Option<i64>, Refusal> {
     let start = scheduler.start_at.map(|start| start.max(now));
     let Some(every) = scheduler.every_ms else {
         let after = start.map_or(now, |start| now.max(start - 1)).max(last.unwrap_or(0));
-        let next =
-            cron_of(scheduler)?.and_then(|cron| cron.next_after(after.saturating_mul(1_000_000)));
-        return Ok(next.map(|next| next / 1_000_000));
+        return Ok(cron_of(scheduler)?.and_then(|cron| next_in(&cron, after)));
     };
     let offset = scheduler.offset_ms.unwrap_or(0);
     let aligned = |offset| {
@@ -85,12 +49,6 @@ fn next_time(scheduler: &Scheduler, last: Option<i64>, now: i64) -> Result<Optio
         Some(_) => aligned(offset % every),
         None => start.unwrap_or(if offset > 0 { aligned(offset) } else { now }),
     }))
-}
-
-/// Whether its limit and its end allow one more job, at this time.
-pub(in crate::jobs) fn allows_job(scheduler: &Scheduler, at: i64) -> bool {
-    scheduler.limit.is_none_or(|limit| scheduler.count < limit)
-        && scheduler.end_at.is_none_or(|end| at <= end)
 }
 
 /// The time of the last job, if an upsert must keep it.
@@ -124,8 +82,20 @@ fn is_start_moved(before: &Scheduler, wanted: &Scheduler, now: i64) -> bool {
 
 impl Transaction<'_> {
     pub(super) fn upsert_scheduler(&mut self, wanted: &Scheduler) -> Decided<Scheduled> {
-        let wanted = &with_exact_zone(wanted)?;
-        let (queue, now) = (self.queue_or_new(&self.operation.queue)?, self.time.of_jobs);
+        let queue = self.queue_or_new(&self.operation.queue)?;
+        let health = match self.get::<Scheduler>(&self.keys(queue).scheduler(&wanted.id))? {
+            Some(before) => self.open_health(queue, &before, None)?,
+            None => self.new_health(queue, &wanted.id)?,
+        };
+        let scheduled = self.replace_scheduler(queue, &with_exact_zone(wanted)?)?;
+        if health.stored.is_paused {
+            self.hold_next_job(queue, scheduled.id.as_deref())?;
+        }
+        self.save_health(health).map(|()| scheduled)
+    }
+
+    fn replace_scheduler(&mut self, queue: Queue, wanted: &Scheduler) -> Decided<Scheduled> {
+        let now = self.time.of_jobs;
         let before = self.take_scheduler(queue, &wanted.id)?;
         // A paused queue keeps the job of a pattern that has become due, as in BullMQ.
         let keeps_due = self[queue].paused && wanted.pattern.is_some();
@@ -201,7 +171,7 @@ impl Transaction<'_> {
 
     /// The time in the id of the next job, and the time at which it is due. They are later than `wanted` if a job with that id
     /// exists, because it was promoted.
-    fn free_time(
+    pub(super) fn free_time(
         &mut self,
         queue: Queue,
         scheduler: &Scheduler,
@@ -263,6 +233,31 @@ impl Transaction<'_> {
         }
     }
 
+    /// Replaces a due job with the next one, if its scheduler allows no overlap and has another open. Returns whether it did.
+    pub(super) fn skip_overlap(&mut self, job: &mut OpenJob) -> Decided<bool> {
+        let may_skip = |it: &Scheduler| {
+            it.no_overlap()
+                && job.attempts_started == 0
+                && last_job_id(it).as_ref() == Some(&job.id)
+        };
+        let Some(mut scheduler) = self.scheduler_of(job)?.filter(may_skip) else {
+            return Ok(false);
+        };
+        let (queue, due) = (job.queue, scheduler.next_at());
+        let mut health = self.open_health(queue, &scheduler, None)?;
+        if health.stored.open.iter().all(|id| *id == job.id) {
+            return self.save_health(health).map(|()| false);
+        }
+        // Without its scheduler, the removal of the job counts as no run.
+        self.take_scheduler(queue, &scheduler.id)?;
+        self.remove_one(job)?;
+        scheduler.count = scheduler.count.saturating_sub(1);
+        self.put_scheduler(queue, scheduler, due);
+        self.record_run(&mut health, &skipped(due, 1, "another run was still open"))?;
+        self.save_health(health)?;
+        self.follow_up(job).map(|()| true)
+    }
+
     fn advance_to(
         &mut self,
         queue: Queue,
@@ -278,14 +273,25 @@ impl Transaction<'_> {
             self.emit(queue, &job_event("duplicated", &job_id(&scheduler, at)));
             return Ok(Scheduled::default());
         };
+        let mut health = self.open_health(queue, &scheduler, None)?;
+        let passed = at.min(self.time.of_jobs.saturating_add(1));
+        if let Some((first, count)) = DueTimes::of(&scheduler).before(passed) {
+            let why = "no worker had taken the job before it";
+            self.record_run(&mut health, &skipped(first, count, why))?;
+        }
         self.take_scheduler(queue, &scheduler.id)?;
         (scheduler.count, scheduler.previous_at) = (scheduler.count + 1, scheduler.next_at);
-        self.schedule(queue, scheduler, free, options)
+        let scheduled = self.schedule(queue, scheduler, free, options)?;
+        if health.stored.is_paused {
+            self.hold_next_job(queue, scheduled.id.as_deref())?;
+        }
+        self.save_health(health).map(|()| scheduled)
     }
 
     pub(super) fn remove_scheduler(&mut self, id: &str) -> Decided<bool> {
         let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(false) };
         let Some(scheduler) = self.take_scheduler(queue, id)? else { return Ok(false) };
+        self.remove_health(queue, id)?;
         if self.remove_next_job(queue, &scheduler, |job| job.state() == JobState::Delayed)? {
             let mut removed = job_event("removed", &last_job_id(&scheduler).unwrap_or_default());
             removed.set_previous(JobState::Delayed);
@@ -295,7 +301,7 @@ impl Transaction<'_> {
     }
 
     /// Stores a scheduler, and adds its job. `at` is the time in the id of the job.
-    fn schedule(
+    pub(super) fn schedule(
         &mut self,
         queue: Queue,
         mut scheduler: Scheduler,
@@ -314,20 +320,20 @@ impl Transaction<'_> {
         Ok(Scheduled { id: Some(id), delay_ms })
     }
 
-    fn put_scheduler(&mut self, queue: Queue, mut scheduler: Scheduler, at: i64) {
+    pub(super) fn put_scheduler(&mut self, queue: Queue, mut scheduler: Scheduler, at: i64) {
         scheduler.next_at = Some(at);
         let keys = self.keys(queue);
-        self.put_text(keys.scheduler_times().signed(at).text(&scheduler.id).done(), &scheduler.id);
+        self.put_text(keys.scheduler_time(&scheduler), &scheduler.id);
         self.put(keys.scheduler(&scheduler.id), &scheduler);
         self[queue].schedulers += 1;
     }
 
     /// Removes the rows of a scheduler, and returns it.
-    fn take_scheduler(&mut self, queue: Queue, id: &str) -> Decided<Option<Scheduler>> {
+    pub(super) fn take_scheduler(&mut self, queue: Queue, id: &str) -> Decided<Option<Scheduler>> {
         let keys = self.keys(queue);
         let Some(scheduler) = self.get::<Scheduler>(&keys.scheduler(id))? else { return Ok(None) };
         self.remove(keys.scheduler(id));
-        self.remove(keys.scheduler_times().signed(scheduler.next_at()).text(id).done());
+        self.remove(keys.scheduler_time(&scheduler));
         self[queue].schedulers = self[queue].schedulers.saturating_sub(1);
         Ok(Some(scheduler))
     }

@@ -13,6 +13,9 @@ const SETTINGS_BYTES: usize = 2 << 10;
 impl Transaction<'_> {
     pub(super) fn set_paused(&mut self, paused: bool) -> Decided<()> {
         let queue = self.queue_or_new(&self.operation.queue)?;
+        if self[queue].paused && !paused {
+            self[queue].resumed_at = Some(self.time.of_jobs);
+        }
         self[queue].paused = paused;
         self.emit(queue, &event(if paused { "paused" } else { "resumed" }));
         Ok(())

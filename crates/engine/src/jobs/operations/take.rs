@@ -15,9 +15,9 @@ use crate::values::formats::queue_set::{LineEntry, Lock, Window};
 
 const LOCK_MS: u64 = 30_000;
 const STALLED_MAX: u32 = 1;
-/// One operation takes no further job when it has so many bytes.
+/// One operation takes no further job when it has this many bytes.
 const TAKEN_BYTES: usize = 2 << 20;
-/// If the rows of the next group must be read, those of so many groups are.
+/// If the rows of the next group must be read, those of this many groups are.
 const GROUPS_AHEAD: usize = 32;
 
 impl Window {
@@ -78,11 +78,16 @@ impl Transaction<'_> {
                 break;
             }
             let Some(mut job) = self.next_job(queue, take, &mut steps)? else { break };
-            if self.only_looks {
+            if self.only_peeks {
                 let head = &self[queue];
                 let room = head.settings.concurrency.map(|max| max - head.counts.active);
                 taken.ready = Some(head.ready().min(room.unwrap_or(u64::MAX)));
                 break;
+            }
+            if self.skip_overlap(&mut job)? {
+                self.note_next_chance(queue);
+                steps += 1;
+                continue;
             }
             self.take_out(&mut job)?;
             if let Some(error) = job.deferred_error.clone().filter(|_| !take.takes_deferred_errors)
@@ -223,7 +228,7 @@ impl Transaction<'_> {
         let limited_until = group.window.full_until(limits.rate_limit, now);
         if limited_until.is_none() && limits.concurrency.is_none_or(|max| group.active < max) {
             let job = self.first_job(queue, keys.of_group(id).range())?;
-            if self.only_looks && job.is_some() {
+            if self.only_peeks && job.is_some() {
                 return Ok(job);
             }
             self.change_group(queue, id, |group| {
@@ -279,6 +284,8 @@ impl Transaction<'_> {
         self[queue].waiting_since = self[queue].waiting_since.map(|_| now);
         self.emit(queue, &job.event("active", JobState::Waiting));
         self.tell_requester(&job, || JobNewsKind::Started(()))?;
+        self.set_timer(&job)?;
+        self.open_run(&job)?;
         self.follow_up(&job)?;
         Ok(job)
     }

@@ -19,6 +19,7 @@ use crate::machine::{
 };
 use crate::values::formats::machine;
 use crate::values::formats::queue_set::OutboxEntry;
+use crate::values::time::Timestamp;
 
 /// Workers may report their progress for each item, and each heartbeat is a record of the workflow.
 const PROGRESS_EVERY_MS: i64 = 1000;
@@ -47,13 +48,21 @@ impl Transaction<'_> {
         news: impl FnOnce() -> JobNewsKind,
     ) -> Decided<()> {
         let Some(requester) = job.requester.as_deref() else { return Ok(()) };
-        let closed = |status: Status, failure| {
+        let closed = |usual: Status, failure| {
+            let status = match job.stored.end_status() {
+                Status::Unspecified => usual,
+                early => early,
+            };
             Message::ActionClosed(Box::new(ActionClosed {
                 number: requester.number.cast_unsigned(),
                 first_execution_run_id: task_queue_of(self.name(job.queue)),
                 status: status.into(),
                 result: None,
                 failure,
+                start_time: job.started_at.map(|at| Timestamp::from_millis(at).0),
+                end_time: Some(Timestamp::from_millis(self.time.of_jobs).0),
+                attempts: job.stored.attempt_count(),
+                is_retry: job.stored.retried_at.is_some(),
             }))
         };
         let message = match news() {
@@ -157,6 +166,16 @@ impl Transaction<'_> {
                 return Err(Refusal::invalid(why).into());
             }
             self.notes_arrived(notes)?;
+        }
+        if let Some(entry) = &entry
+            && let Some(Message::ActionClosed(closed)) = &entry.message.kind
+        {
+            let is_deleted = matches!(answer, MessageAnswer::NotFound(()));
+            if closed.is_probe() {
+                self.probe_answered(entry, is_deleted)?;
+            } else if is_deleted && matches!(closed.status(), Status::Failed | Status::TimedOut) {
+                self.mark_orphan(&entry.job)?;
+            }
         }
         if let Some(why) = WorkflowTarget::refusal(answer)
             && let Some(OutboxEntry { job, to, message, notes: None }) = entry

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use proto::steadfast::jobs::v1::{ErrorGroup, Errors, Job, JobState, ListErrors};
 
 use super::{LIMIT, Paging, Read, Reader};
-use crate::jobs::failures::{beginning_of, form_of};
+use crate::jobs::failures::{beginning_of, form_of, recurrence};
 use crate::jobs::keys::Keys;
 use crate::jobs::transaction::decode;
 use crate::values::formats::queue_set::{JobNumber, QueueHead, StoredJob};
@@ -72,13 +72,16 @@ impl<'r> Reader<'r> {
 fn grouped(sample: &Sample<'_>, is_meant: fn(&Job) -> bool) -> Read<Vec<ErrorGroup>> {
     let mut groups = BTreeMap::new();
     for &row in sample.rows.iter().flatten() {
-        let job = decode::<StoredJob>(row.clone())?.job;
+        let stored = decode::<StoredJob>(row.clone())?;
+        let (is_recurring, job) = (recurrence(&stored), stored.job);
         if !is_meant(&job) {
             continue;
         }
         let last_attempt = job.failures.as_ref().and_then(|failures| failures.attempts.last());
         let at = job.finished_at.or(last_attempt.map(|it| it.ended_at)).unwrap_or(job.added_at);
-        let group = groups.entry(form_of(job.error())).or_insert_with_key(|form| ErrorGroup {
+        let key = (form_of(job.error()), is_recurring);
+        let group = groups.entry(key).or_insert_with_key(|(form, _)| ErrorGroup {
+            is_recurring,
             form: form.clone(),
             first_at: at,
             last_at: at,

@@ -2,12 +2,13 @@
 //! list delays no worker.
 //!
 //! This file has the paging, and the reads of jobs by id and by state. The others are in `queues`, `search`, `errors`, `schedulers`,
-//! `families` and `owner`.
+//! `recurring`, `families` and `owner`.
 
 mod errors;
 mod families;
 mod owner;
 mod queues;
+mod recurring;
 mod schedulers;
 mod search;
 
@@ -23,6 +24,7 @@ use proto::steadfast::jobs::v1::{ChildState, Job, JobState, Jobs, Operation, Out
 
 pub use self::families::{Family, families};
 pub use self::owner::{dispatch, owner};
+pub use self::recurring::{SchedulerPage, describe_scheduler, list_schedulers};
 use super::job::{may_be_active, show_lock};
 use super::keys;
 use super::keys::Keys;
@@ -33,11 +35,12 @@ use crate::owned_rows::{FoundRows, RowQuery};
 use crate::values::formats::queue_set::{
     Cursor, Holder, JobNumber, LineEntry, QueueHead, StoredFlow, StoredJob,
 };
+use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
 /// The length of a page: the default, and the most. A page of ids may be ten times as long.
 const LIMIT: (usize, usize) = (100, 1000);
-/// A page ends when its jobs or schedulers have so many bytes.
+/// A page ends when its jobs or schedulers have this many bytes.
 const PAGE_BYTES: usize = 4 << 20;
 /// How many jobs are read at a time.
 const JOBS_CHUNK: usize = 50;
@@ -75,6 +78,15 @@ impl From<Refusal> for Stop {
 }
 
 type Read<T> = Result<T, Stop>;
+
+/// The result of a read that is no operation of the protocol, or its next query.
+fn settled<T>(read: Read<T>) -> Result<Result<T, Rejection>, RowQuery> {
+    match read {
+        Ok(found) => Ok(Ok(found)),
+        Err(Stop::Refused(_)) => Ok(Err(Rejection::Quarantined)),
+        Err(Stop::Missing(query)) => Err(query),
+    }
+}
 
 /// Which rows of a range a caller wants.
 #[derive(Clone, Copy, Default)]
@@ -387,9 +399,10 @@ impl<'r> Reader<'r> {
 
     fn logs(&mut self, keys: Keys, list: &api::ListLogs) -> Read<api::Logs> {
         let (number, StoredJob { first_line, end_line, .. }) = self.stored(keys, &list.id)?;
+        let from = list.from.map(|from| from.max(first_line).min(end_line));
         let (first, end) = match list.reverse {
-            false => (first_line.saturating_add(list.skip), end_line),
-            true => (first_line, end_line.saturating_sub(list.skip)),
+            false => (from.unwrap_or(first_line.saturating_add(list.skip)), end_line),
+            true => (first_line, from.unwrap_or(end_line.saturating_sub(list.skip))),
         };
         let range = keys.log(number).number(first).done()..keys.log(number).number(end).done();
         let page = self.page(
@@ -403,6 +416,7 @@ impl<'r> Reader<'r> {
         Ok(api::Logs {
             lines: page.rows.iter().map(|(_, line)| text(line)).collect(),
             count: end_line - first_line,
+            removed: (first_line > 0).then_some(first_line),
         })
     }
 

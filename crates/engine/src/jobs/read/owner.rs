@@ -4,7 +4,7 @@ use bytes::Bytes;
 use proto::steadfast::jobs::v1::{Job, JobState};
 use uuid::Uuid;
 
-use super::{Read, Reader, Stop};
+use super::{Read, Reader, settled};
 use crate::jobs::keys::Keys;
 use crate::owned_rows::{FoundRows, RowQuery};
 use crate::values::formats::queue_set::StoredJob;
@@ -20,7 +20,7 @@ pub fn owner(
     (queue, id): (&str, &str),
     found: &[FoundRows],
 ) -> Result<Result<Option<Owner>, Rejection>, RowQuery> {
-    outcome(Reader { found: found.iter(), now: 0 }.owner(queue, id))
+    settled(Reader { found: found.iter(), now: 0 }.owner(queue, id))
 }
 
 /// The attempt of a job that a worker has, if one has.
@@ -31,15 +31,7 @@ pub fn dispatch(
     (queue, id): (&str, &str),
     found: &[FoundRows],
 ) -> Result<Result<Option<Dispatch>, Rejection>, RowQuery> {
-    outcome(Reader { found: found.iter(), now: 0 }.dispatch(queue, id))
-}
-
-fn outcome<T>(read: Read<T>) -> Result<Result<T, Rejection>, RowQuery> {
-    match read {
-        Ok(found) => Ok(Ok(found)),
-        Err(Stop::Refused(_)) => Ok(Err(Rejection::Quarantined)),
-        Err(Stop::Missing(query)) => Err(query),
-    }
+    settled(Reader { found: found.iter(), now: 0 }.dispatch(queue, id))
 }
 
 impl Reader<'_> {
@@ -72,7 +64,7 @@ impl Reader<'_> {
         Ok(Some(Owner {
             incarnation: Bytes::copy_from_slice(incarnation.as_bytes()),
             end_time: has_ended.then_some(end_time.0),
-            removes_itself,
+            removes_itself: removes_itself || job.requester.is_some(),
             ..Owner::default()
         }))
     }

@@ -136,7 +136,7 @@ fn shown_group(id: String, group: StoredGroup, head: &QueueHead, now: i64) -> ap
     }
 }
 
-/// The count of a window that lasts for so long. One that is held back has the largest integer of JavaScript.
+/// The count of a window that lasts for this long. One that is held back has the largest integer of JavaScript.
 fn shown_count(count: u64, window_ms: u64) -> u64 {
     if window_ms == 0 { 0 } else { count.min((1 << 53) - 1) }
 }

@@ -6,8 +6,8 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use prose::search::Needle;
 use proto::steadfast::jobs::v1::{Counts, Job, JobState, Jobs, Search};
+use text::search::Needle;
 
 use super::{COUNTED, LIMIT, PAGE_BYTES, Paging, Read, Reader, brief, limit};
 use crate::jobs::failures::form_of;

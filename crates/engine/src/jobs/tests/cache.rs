@@ -63,7 +63,7 @@ impl Work {
 
     fn next(&mut self) -> String {
         let (mut queue, mut id) = (self.queue().to_owned(), json!(self.id()));
-        let choice = self.below(40);
+        let choice = self.below(42);
         if (10..20).contains(&choice) && !self.taken.is_empty() {
             let index = self.below(self.taken.len() as u64) as usize;
             (queue, id) = self.taken.swap_remove(index);
@@ -95,9 +95,17 @@ impl Work {
             33 => ("changePriority", json!({"id": id, "priority": self.below(3)})),
             34 => ("log", json!({"id": id, "line": "l", "keep": 2})),
             35 => ("clean", json!({"state": STATES[self.below(7) as usize], "limit": 2})),
-            36 => ("upsertScheduler", json!({"id": "s", "everyMs": 4000, "job": {}})),
+            36 => (
+                "upsertScheduler",
+                json!({"id": "s", "everyMs": 4000, "noOverlap": queue == "a", "job": {}}),
+            ),
             37 => ("retryAll", json!({})),
             38 => ("promoteAll", json!({})),
+            39 => ("terminate", json!({"id": id})),
+            40 => {
+                let (paused, run) = (self.below(3) == 0, self.below(2) == 0);
+                ("changeScheduler", json!({"id": "s", "paused": paused, "run": run}))
+            }
             _ => (["drain", "obliterate", "recoverStalled"][self.below(3) as usize], json!({})),
         };
         format!("{queue} {name} {arguments}")

@@ -40,7 +40,7 @@ fn a_job_wakes_one_worker_and_the_next_one_if_that_does_not_come() {
 }
 
 #[test]
-fn a_look_uses_up_no_limit_and_no_turn() {
+fn a_peek_uses_up_no_limit_and_no_turn() {
     let mut world = World::new();
     let limit = json!({"max": 1, "durationMs": 50_000});
     world.call(&format!(

@@ -16,7 +16,7 @@ use crate::values::time::Timestamp;
 
 const TAKE: &str = r#"q take {"token": "t"}"#;
 
-fn asked(id: &str, arguments: &[&str]) -> JobRequest {
+pub(super) fn asked(id: &str, arguments: &[&str]) -> JobRequest {
     let payloads = arguments.iter().flat_map(|json| json_payloads(json.to_string()).payloads);
     JobRequest {
         requester: Requester {
@@ -36,12 +36,12 @@ fn withdrawal(id: &str) -> JobRequest {
 }
 
 impl World {
-    fn request(&mut self, asked: JobRequest) {
+    pub(super) fn request(&mut self, asked: JobRequest) {
         self.submit(request::batch(asked, &Limits::default()).unwrap());
         self.settle();
     }
 
-    fn count(&mut self, state: &str) -> u64 {
+    pub(super) fn count(&mut self, state: &str) -> u64 {
         self.call("q describe")["counts"][state].as_u64().unwrap()
     }
 

@@ -70,7 +70,7 @@ fn each_part_of_a_filter_selects() {
         ),
         (json!({"name": "mail"}), "Order-1"),
         (
-            json!({"error": prose::fingerprint("no order 10001"), "state": "failed", "oldestFirst": true}),
+            json!({"error": text::fingerprint("no order 10001"), "state": "failed", "oldestFirst": true}),
             "Order-1 order-12",
         ),
         (json!({"state": "failed", "after": time}), "order-12"),

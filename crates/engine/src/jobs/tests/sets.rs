@@ -25,7 +25,7 @@ pub(super) struct Sets {
     faults: Option<Random>,
 }
 
-fn index_of(queue: &str) -> usize {
+pub(super) fn index_of(queue: &str) -> usize {
     TAGS.iter().position(|tag| *tag == set_of(queue)).unwrap()
 }
 

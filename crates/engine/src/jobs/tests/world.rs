@@ -11,7 +11,7 @@ use crate::jobs::api::{Batch, Operation, Outcome};
 use crate::jobs::read::read;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::{Class, State, set_of, validate};
-use crate::machine::Envelope;
+use crate::machine::AddressedMessage;
 use crate::owned_rows::driver::Driver;
 use crate::owned_rows::rules::Rules as _;
 use crate::owned_rows::{FoundRows, RowOwner as _, Ticket};
@@ -24,7 +24,7 @@ use crate::values::time::Timestamp;
 struct Commit {
     writes: Vec<(Bytes, Option<Bytes>)>,
     answers: Vec<(Ticket, Vec<Outcome>)>,
-    messages: Vec<Envelope>,
+    messages: Vec<AddressedMessage>,
 }
 
 pub(super) struct World {
@@ -37,7 +37,7 @@ pub(super) struct World {
     found: Option<Vec<FoundRows>>,
     answers: BTreeMap<Ticket, Vec<Outcome>>,
     /// The messages that have left, and that no test has taken.
-    pub(super) sent: Vec<Envelope>,
+    pub(super) sent: Vec<AddressedMessage>,
     /// How often the set has waited for rows.
     pub(super) reads: usize,
     /// How many rows the store has read for it.

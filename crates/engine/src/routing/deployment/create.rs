@@ -3,7 +3,8 @@
 use proto::temporal::api::enums::v1::WorkerDeploymentVersionStatus as Status;
 
 use super::{
-    BYTES_MAX, DEPLOYMENTS_MAX, Deployment, DeploymentVersion, Surroundings, VERSIONS_MAX, Version,
+    BYTES_MAX, DEPLOYMENTS_MAX, Deployment, DeploymentContext, DeploymentVersion, VERSIONS_MAX,
+    Version,
 };
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
@@ -73,7 +74,7 @@ impl Deployment {
         build_id: &str,
         request_id: &str,
         identity: &str,
-        around: Surroundings<'_>,
+        context: DeploymentContext<'_>,
     ) -> Result<(), Rejection> {
         if let Some(existing) = self.version(build_id) {
             if existing.create_request_id == request_id {
@@ -84,7 +85,7 @@ impl Deployment {
                 "Worker Deployment Version \"{name}\" already exists"
             )));
         }
-        let version = self.add_version(build_id, Status::Created, around)?;
+        let version = self.add_version(build_id, Status::Created, context)?;
         version.create_request_id = request_id.to_owned();
         version.last_modifier_identity = identity.to_owned();
         Ok(())
@@ -95,9 +96,9 @@ impl Deployment {
         &mut self,
         build_id: &str,
         status: Status,
-        around: Surroundings<'_>,
+        context: DeploymentContext<'_>,
     ) -> Result<&mut DeploymentVersion, Rejection> {
-        if self.versions.len() >= VERSIONS_MAX && !self.make_room(around) {
+        if self.versions.len() >= VERSIONS_MAX && !self.make_room(context) {
             let name = Version::new(&self.name, build_id).dotted();
             return Err(Rejection::WorkerDeploymentLimit(format!(
                 "cannot add version {name} since maximum number of versions ({VERSIONS_MAX}) \
@@ -107,7 +108,7 @@ impl Deployment {
         self.versions.push(DeploymentVersion {
             build_id: build_id.to_owned(),
             status: status.into(),
-            create_time: Some(around.now.to_proto()),
+            create_time: Some(context.now.to_proto()),
             ..DeploymentVersion::default()
         });
         self.version_mut(build_id)

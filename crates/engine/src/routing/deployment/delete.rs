@@ -2,7 +2,7 @@
 
 use proto::temporal::api::enums::v1::WorkerDeploymentVersionStatus as Status;
 
-use super::{Deployment, Surroundings};
+use super::{Deployment, DeploymentContext};
 use crate::values::rejection::Rejection;
 
 #[derive(Clone, Debug, Default)]
@@ -21,12 +21,12 @@ impl Deployment {
     pub fn delete_version(
         &mut self,
         ask: &DeleteVersion,
-        around: Surroundings<'_>,
+        context: DeploymentContext<'_>,
     ) -> Result<(), Rejection> {
         if self.version(&ask.build_id).is_none() {
             return Ok(());
         }
-        self.may_delete(&ask.build_id, ask.skip_drainage, Some(&ask.identity), around)?;
+        self.may_delete(&ask.build_id, ask.skip_drainage, Some(&ask.identity), context)?;
         self.versions.retain(|v| v.build_id != ask.build_id);
         self.last_modifier_identity.clone_from(&ask.identity);
         Ok(())
@@ -44,9 +44,9 @@ impl Deployment {
     }
 
     /// Deletes the oldest version that may be deleted. Returns false when there is none.
-    pub(super) fn make_room(&mut self, around: Surroundings<'_>) -> bool {
+    pub(super) fn make_room(&mut self, context: DeploymentContext<'_>) -> bool {
         let deletable = |v: &super::DeploymentVersion| {
-            self.may_delete(&v.build_id, false, None, around).is_ok()
+            self.may_delete(&v.build_id, false, None, context).is_ok()
         };
         let Some(index) = self.versions.iter().position(deletable) else {
             return false;
@@ -60,7 +60,7 @@ impl Deployment {
         build_id: &str,
         skip_drainage: bool,
         identity: Option<&str>,
-        around: Surroundings<'_>,
+        context: DeploymentContext<'_>,
     ) -> Result<(), Rejection> {
         let Some(version) = self.version(build_id) else {
             return Ok(());
@@ -80,7 +80,7 @@ impl Deployment {
         if !skip_drainage && version.status() == Status::Draining {
             return refused("is draining");
         }
-        if version.task_queues.iter().any(|q| (around.has_pollers)(&name, q)) {
+        if version.task_queues.iter().any(|q| (context.has_pollers)(&name, q)) {
             return refused("has active pollers");
         }
         Ok(())

@@ -30,7 +30,7 @@ pub use self::routing::{Directive, Routing, Target};
 pub use self::set_current_version::SetCurrentVersion;
 pub use self::set_ramping_version::{Ramp, SetRampingVersion};
 pub use self::version::{
-    UNVERSIONED, Version, check_build_id, check_name, normalised, validate_override,
+    UNVERSIONED, Version, VersionError, check_build_id, check_name, normalised, validate_override,
     validate_override_form,
 };
 use crate::values::rejection::Rejection;
@@ -45,9 +45,9 @@ pub const TASK_QUEUES_MAX: usize = 100;
 /// The encoded size of all deployments of a namespace. Each node has them in memory.
 const BYTES_MAX: usize = 8 << 20;
 
-/// What a verb must know about its surroundings.
+/// What a verb must know besides the deployment.
 #[derive(Clone, Copy)]
-pub struct Surroundings<'a> {
+pub struct DeploymentContext<'a> {
     pub now: Timestamp,
     /// Whether a worker polls this queue for this version.
     pub has_pollers: &'a dyn Fn(&Version, &TaskQueue) -> bool,

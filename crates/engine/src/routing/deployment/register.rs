@@ -2,7 +2,7 @@
 
 use proto::temporal::api::enums::v1::WorkerDeploymentVersionStatus as Status;
 
-use super::{Deployment, Surroundings, TASK_QUEUES_MAX, TaskQueue};
+use super::{Deployment, DeploymentContext, TASK_QUEUES_MAX, TaskQueue};
 use crate::values::rejection::Rejection;
 
 impl Deployment {
@@ -19,10 +19,10 @@ impl Deployment {
         &mut self,
         build_id: &str,
         queue: TaskQueue,
-        around: Surroundings<'_>,
+        context: DeploymentContext<'_>,
     ) -> Result<(), Rejection> {
         if self.version(build_id).is_none() {
-            self.add_version(build_id, Status::Inactive, around)?;
+            self.add_version(build_id, Status::Inactive, context)?;
         }
         let version = self.version_mut(build_id)?;
         if version.has_queue(&queue) {

@@ -2,7 +2,7 @@
 
 use proto::temporal::api::enums::v1::WorkerDeploymentVersionStatus as Status;
 
-use super::{Deployment, Surroundings, UNVERSIONED, Version, version_not_found};
+use super::{Deployment, DeploymentContext, UNVERSIONED, Version, version_not_found};
 use crate::values::rejection::Rejection;
 
 #[derive(Clone, Debug, Default)]
@@ -27,7 +27,7 @@ impl Deployment {
     pub fn set_current_version(
         &mut self,
         ask: &SetCurrentVersion,
-        around: Surroundings<'_>,
+        context: DeploymentContext<'_>,
     ) -> Result<String, Rejection> {
         let wanted = Version::dotted_or_unversioned(ask.version.as_ref());
         let mut routing = self.routing_config();
@@ -43,11 +43,11 @@ impl Deployment {
         }
         self.check_manager(&ask.identity)?;
         if let Some(version) = unknown {
-            self.add_version(&version.build_id, Status::Inactive, around)?;
+            self.add_version(&version.build_id, Status::Inactive, context)?;
         }
         if let Some(version) = &ask.version
             && !ask.ignore_missing_task_queues
-            && self.lacks_queues(version, around)
+            && self.lacks_queues(version, context)
         {
             return Err(Rejection::FailedPrecondition(format!(
                 "proposed current version '{version}' is missing active task queues from the \
@@ -55,7 +55,7 @@ impl Deployment {
             )));
         }
         if before != wanted {
-            let at = Some(around.now.to_proto());
+            let at = Some(context.now.to_proto());
             if routing.ramping_version == wanted {
                 routing.ramping_version.clear();
                 routing.ramping_deployment_version = None;
@@ -66,16 +66,16 @@ impl Deployment {
             routing.current_version = wanted;
             routing.current_deployment_version = ask.version.as_ref().map(Version::to_wire);
             routing.current_version_changed_time = at;
-            self.take_routing(routing, around.now);
+            self.take_routing(routing, context.now);
         }
-        self.renew_token(around.now);
+        self.renew_token(context.now);
         self.last_modifier_identity.clone_from(&ask.identity);
         Ok(before)
     }
 
     /// Whether the current version has queues with work that the proposed one does not serve, and that have not moved
     /// to another deployment.
-    pub(super) fn lacks_queues(&self, proposed: &Version, around: Surroundings<'_>) -> bool {
+    pub(super) fn lacks_queues(&self, proposed: &Version, context: DeploymentContext<'_>) -> bool {
         let Some(current) = self.current().filter(|current| current != proposed) else {
             return false;
         };
@@ -83,8 +83,8 @@ impl Deployment {
         let queues = self.version(&current.build_id).map(|v| &v.task_queues);
         queues.into_iter().flatten().any(|queue| {
             !proposed.is_some_and(|version| version.has_queue(queue))
-                && around.routing.current(queue.kind(), &queue.name) == Some(&current)
-                && (around.has_work)(&current, queue)
+                && context.routing.current(queue.kind(), &queue.name) == Some(&current)
+                && (context.has_work)(&current, queue)
         })
     }
 

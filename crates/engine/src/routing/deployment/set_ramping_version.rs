@@ -2,7 +2,7 @@
 
 use proto::temporal::api::enums::v1::WorkerDeploymentVersionStatus as Status;
 
-use super::{Deployment, Surroundings, UNVERSIONED, Version, version_not_found};
+use super::{Deployment, DeploymentContext, UNVERSIONED, Version, version_not_found};
 use crate::values::rejection::Rejection;
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -47,7 +47,7 @@ impl Deployment {
     pub fn set_ramping_version(
         &mut self,
         ask: &SetRampingVersion,
-        around: Surroundings<'_>,
+        context: DeploymentContext<'_>,
     ) -> Result<(String, f32), Rejection> {
         let wanted = ask.ramp.text();
         let mut routing = self.routing_config();
@@ -74,11 +74,11 @@ impl Deployment {
         }
         self.check_manager(&ask.identity)?;
         if let Some(version) = unknown {
-            self.add_version(&version.build_id, Status::Inactive, around)?;
+            self.add_version(&version.build_id, Status::Inactive, context)?;
         }
         if let Some(version) = version.as_ref().filter(|_| before.0 != wanted)
             && !ask.ignore_missing_task_queues
-            && self.lacks_queues(version, around)
+            && self.lacks_queues(version, context)
         {
             return Err(Rejection::FailedPrecondition(format!(
                 "proposed ramping version '{version}' is missing active task queues from the \
@@ -86,7 +86,7 @@ impl Deployment {
             )));
         }
         if !no_change {
-            let at = Some(around.now.to_proto());
+            let at = Some(context.now.to_proto());
             if before.0 != wanted {
                 routing.ramping_version_changed_time = at;
             }
@@ -94,9 +94,9 @@ impl Deployment {
             routing.ramping_deployment_version = version.as_ref().map(Version::to_wire);
             routing.ramping_version_percentage = ask.percentage;
             routing.ramping_version_percentage_changed_time = at;
-            self.take_routing(routing, around.now);
+            self.take_routing(routing, context.now);
         }
-        self.renew_token(around.now);
+        self.renew_token(context.now);
         self.last_modifier_identity.clone_from(&ask.identity);
         Ok(before)
     }

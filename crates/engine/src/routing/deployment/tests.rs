@@ -33,23 +33,23 @@ impl Bench {
 
     fn with<T>(
         &mut self,
-        verb: impl FnOnce(&mut Deployment, Surroundings<'_>) -> Result<T, Rejection>,
+        verb: impl FnOnce(&mut Deployment, DeploymentContext<'_>) -> Result<T, Rejection>,
     ) -> Result<T, String> {
         self.now = self.now.after(std::time::Duration::from_secs(1));
         let routing = Routing::new([&self.deployment]);
         let (polled, busy) = (&self.polled, &self.busy);
-        let around = Surroundings {
+        let context = DeploymentContext {
             now: self.now,
             has_pollers: &|version, _| polled.contains(&version.build_id.to_string()),
             has_work: &|_, queue| busy.contains(&queue.name),
             routing: &routing,
         };
-        verb(&mut self.deployment, around).map_err(|rejection| rejection.to_string())
+        verb(&mut self.deployment, context).map_err(|rejection| rejection.to_string())
     }
 
     fn register(&mut self, build_id: &str, queue: &str) -> Result<(), String> {
         let queue = workflow_queue(queue);
-        self.with(|deployment, around| deployment.register(build_id, queue, around))
+        self.with(|deployment, context| deployment.register(build_id, queue, context))
     }
 
     fn current(&mut self, build_id: &str, by: &str) -> Refused {
@@ -58,7 +58,7 @@ impl Bench {
             identity: by.to_owned(),
             ..SetCurrentVersion::default()
         };
-        self.with(|deployment, around| deployment.set_current_version(&ask, around))
+        self.with(|deployment, context| deployment.set_current_version(&ask, context))
     }
 
     fn ramp(&mut self, ramp: Ramp, percentage: f32, by: &str) -> Result<(String, f32), String> {
@@ -68,7 +68,7 @@ impl Bench {
             identity: by.to_owned(),
             ..SetRampingVersion::default()
         };
-        self.with(|deployment, around| deployment.set_ramping_version(&ask, around))
+        self.with(|deployment, context| deployment.set_ramping_version(&ask, context))
     }
 
     fn delete(&mut self, build_id: &str, skip_drainage: bool) -> Result<(), String> {
@@ -77,7 +77,7 @@ impl Bench {
             skip_drainage,
             identity: "me".to_owned(),
         };
-        self.with(|deployment, around| deployment.delete_version(&ask, around))
+        self.with(|deployment, context| deployment.delete_version(&ask, context))
     }
 
     fn statuses(&self) -> Vec<Status> {
@@ -160,7 +160,7 @@ fn refusals_change_nothing() {
         ),
         (
             bench
-                .with(|deployment, around| deployment.set_current_version(&token, around))
+                .with(|deployment, context| deployment.set_current_version(&token, context))
                 .unwrap_err(),
             "conflict token mismatch",
         ),
@@ -334,7 +334,7 @@ fn names_of_versions() {
             Ok(version) => Ok(version.map(str::to_owned)),
             Err(text) => Err(text.to_owned()),
         };
-        assert_eq!(parsed(text), expected, "{text}");
+        assert_eq!(parsed(text).map_err(|error| error.to_string()), expected, "{text}");
     }
     for (name, expected) in [
         ("", "WorkerDeploymentName cannot be empty"),
@@ -396,14 +396,14 @@ fn a_queue_follows_the_newest_deployment_that_serves_it() {
         version: Some(Version::new("e", "b1")),
         ..SetCurrentVersion::default()
     };
-    two.with(|d, around| d.set_current_version(&ask, around)).unwrap();
+    two.with(|d, context| d.set_current_version(&ask, context)).unwrap();
     assert_eq!(target(&one, &two, "q"), "e:b1");
     // The newer deployment moves to a version without this queue. The older deployment decides again.
     let ask = SetCurrentVersion {
         version: Some(Version::new("e", "b2")),
         ..SetCurrentVersion::default()
     };
-    two.with(|d, around| d.set_current_version(&ask, around)).unwrap();
+    two.with(|d, context| d.set_current_version(&ask, context)).unwrap();
     assert_eq!(target(&one, &two, "q"), "d:b1");
     assert_eq!(target(&one, &two, "other"), "e:b2");
 }

@@ -26,6 +26,17 @@ pub struct Version {
     pub build_id: Arc<str>,
 }
 
+/// Why a text is not the name of a version.
+#[derive(Debug, thiserror::Error)]
+pub enum VersionError {
+    #[error("expected delimiter ':' or '.' not found in version string {0}")]
+    NoDelimiter(String),
+    #[error("deployment name is empty in version string {0}")]
+    NoName(String),
+    #[error("build id is empty in version string {0}")]
+    NoBuildId(String),
+}
+
 impl Version {
     pub fn new(deployment_name: &str, build_id: &str) -> Self {
         Self { deployment_name: deployment_name.into(), build_id: build_id.into() }
@@ -59,20 +70,18 @@ impl Version {
     ///
     /// # Errors
     /// What is wrong with the text.
-    pub fn parse(text: &str) -> Result<Option<Self>, String> {
+    pub fn parse(text: &str) -> Result<Option<Self>, VersionError> {
         if text == UNVERSIONED {
             return Ok(None);
         }
         let Some((name, build_id)) = text.split_once(['.', ':']) else {
-            return Err(format!(
-                "expected delimiter ':' or '.' not found in version string {text}"
-            ));
+            return Err(VersionError::NoDelimiter(text.to_owned()));
         };
         if name.is_empty() {
-            return Err(format!("deployment name is empty in version string {text}"));
+            return Err(VersionError::NoName(text.to_owned()));
         }
         if build_id.is_empty() {
-            return Err(format!("build id is empty in version string {text}"));
+            return Err(VersionError::NoBuildId(text.to_owned()));
         }
         Ok(Some(Self::new(name, build_id)))
     }

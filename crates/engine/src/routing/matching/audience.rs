@@ -11,7 +11,7 @@ use super::announcement::{Announcement, MILLISECOND_NS, SECOND_NS};
 pub(super) const POLLED_WITHIN_NS: i64 = 8 * SECOND_NS;
 /// If no poll has followed an invitation within this time, the next node gets one.
 const INVITATION_NS: i64 = 100 * MILLISECOND_NS;
-/// If tasks wait for so long although no other node has a backlog, a poll probably waits where this node does not know it.
+/// If tasks wait for this long although no other node has a backlog, a poll probably waits where this node does not know it.
 const SEARCH_AFTER_NS: i64 = 20 * MILLISECOND_NS;
 /// In a cluster of at most this size, each node can afford to keep all others up to date.
 const SMALL_CLUSTER: usize = 3;
@@ -25,7 +25,7 @@ const SAVINGS_NS: i64 = 10 * SECOND_NS;
 pub struct Peer {
     pub id: Uuid,
     /// Whether announcements can travel with other calls. An older node must get each one at once.
-    pub takes_riders: bool,
+    pub takes_piggybacked: bool,
     pub is_silent: bool,
 }
 

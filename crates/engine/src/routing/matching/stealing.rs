@@ -18,15 +18,15 @@ const REPEAT_POLLED_NS: i64 = 3 * SECOND_NS;
 const FIRST_POLL_AFTER_NS: i64 = POLLED_WITHIN_NS - 2 * SECOND_NS;
 /// Go's SDK asks for this rate if the worker sets no limit. It is not worth a call for each task.
 const UNLIMITED_FROM: f64 = 100_000.0;
-/// A task that had waited for so long when it was announced shows that the workers are too few.
+/// A task that had waited for this long when it was announced shows that the workers are too few.
 const BACKLOG_FROM_NS: i64 = 50 * MILLISECOND_NS;
-/// One announcement causes at most so many steals from each node.
+/// One announcement causes at most this many steals from each node.
 const STEALS_MAX: usize = 64;
 /// A queue is busy if its own pollers take more tasks in a second. A steal costs more than the exact order is worth then.
 pub(super) const BUSY_FROM: u32 = 50;
 /// A busy queue keeps a task for its own pollers until they have taken none for this long.
 const BUSY_KEEP_NS: i64 = 20 * MILLISECOND_NS;
-/// A task that has waited for so long shows that they are too few.
+/// A task that has waited for this long shows that they are too few.
 const BUSY_KEEP_MAX_NS: i64 = 250 * MILLISECOND_NS;
 /// The poller of a busy queue, or of one that cannot afford the exact order, takes a local task, unless one of the same
 /// priority has waited this much longer elsewhere.
@@ -186,7 +186,7 @@ impl WorkStealing {
         });
         let has_backlog = self.has_remote(now_ns) && self.remote.values().any(Remote::is_backlog);
         let mut urgent = self.audience.choose(count, has_backlog, peers, now_ns);
-        let must_hear = |peer: &&Peer| is_for_all || is_for_older && !peer.takes_riders;
+        let must_hear = |peer: &&Peer| is_for_all || is_for_older && !peer.takes_piggybacked;
         urgent.extend(peers.iter().filter(must_hear).map(|peer| peer.id));
         let times = [
             self.told.map(|(_, at_ns)| at_ns + REPEAT_NS),

@@ -22,7 +22,8 @@ pub const RESERVED_PREFIX: &str = "Temporal";
 /// The attribute that separates schedules, batches and activities from workflows in one list.
 pub(crate) const NAMESPACE_DIVISION: &str = "TemporalNamespaceDivision";
 
-/// Set for the open run of a workflow with a cron schedule. Only filters have it.
+/// True for the run that stands for a cron workflow in lists. False for a failed run of a cron workflow or a cron function, which is
+/// no new error, because its cron reports it. Only filters have it.
 pub const CRON: &str = "SteadfastCron";
 /// Why a workflow is stuck or has failed.
 pub const PROBLEM: &str = "SteadfastProblem";

@@ -1,6 +1,6 @@
 //! List filters: from the text of a query to a [`Filter`] that any store can apply.
 //!
-//! May depend on: `filter`, `prose`, `logos`, which finds the tokens, and the crate's search attributes.
+//! May depend on: `filter`, `text`, `logos`, which finds the tokens, and the crate's search attributes.
 //!
 //! Rules: docs/reference/behaviour.md#list-filters. The steps are [`tokens`], [`syntax`] (what was written), and [`convert`]
 //! (what it means, by the types of the fields). The grammar is our own: `STARTS_WITH` is

@@ -38,7 +38,7 @@ pub fn with_fixed_times(
         if is_short_number || parse_datetime(&text).is_some() {
             continue;
         }
-        if let Ok(time) = prose::typed::moment(&text, now, &TimeZone::UTC) {
+        if let Ok(time) = text::typed::moment(&text, now, &TimeZone::UTC) {
             fixed += &format!("{}'{time}'", &query[copied..span.start]);
             copied = span.end;
         }

@@ -2,6 +2,7 @@
 
 mod fuzz;
 mod reruns;
+mod script;
 mod stories;
 
 use bytes::Bytes;

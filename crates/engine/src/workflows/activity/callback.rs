@@ -77,7 +77,7 @@ fn record(step: &mut Step<'_>, attempted: CallbackAttempted) {
     step.change(ChangeKind::CallbackAttempted(Box::new(attempted)));
 }
 
-/// Checks that an activity can have so many callbacks more.
+/// Checks that an activity can have this many callbacks more.
 pub(super) fn check_room(state: &State, more: usize, max: usize) -> Result<(), Rejection> {
     let attached = state.core.callbacks.len();
     if attached + more > max {

@@ -5,7 +5,9 @@ use prost::Message;
 use super::state::{Callback, State, Status};
 use super::{index_row, outbox, step};
 use crate::Namespace;
-use crate::machine::{Effect, Envelope, ExecutionState, Identity, IndexRow, Kind, STATE_BYTES};
+use crate::machine::{
+    AddressedMessage, Effect, ExecutionState, Identity, IndexRow, Kind, STATE_BYTES,
+};
 use crate::values::downtime::Downtime;
 use crate::values::time::Timestamp;
 
@@ -68,7 +70,7 @@ impl ExecutionState for State {
         step::ready(self, now)
     }
 
-    fn message(&self, seq: u64) -> Option<Envelope> {
+    fn message(&self, seq: u64) -> Option<AddressedMessage> {
         outbox::message(self, seq)
     }
 

@@ -6,7 +6,7 @@ use proto::temporal::api::common::v1::{Callback as Wire, Link};
 use proto::temporal::api::failure::v1::Failure;
 
 use super::state::{Callback, Phase, State, Status};
-use crate::machine::{Effect, Envelope, ExecutionState, NexusCompletion, NexusOutcome};
+use crate::machine::{AddressedMessage, Effect, ExecutionState, NexusCompletion, NexusOutcome};
 use crate::workflows::nexus::callback::{
     CallbackToken, SYSTEM_URL, TOKEN_HEADER, completion_for, message_to,
 };
@@ -77,7 +77,7 @@ pub(super) fn messages(state: &State) -> Vec<Effect> {
 }
 
 /// The message with this number. The number is the position of its callback.
-pub(super) fn message(state: &State, seq: u64) -> Option<Envelope> {
+pub(super) fn message(state: &State, seq: u64) -> Option<AddressedMessage> {
     let callback = state.core.callbacks.get(usize::try_from(seq).ok()?)?;
     let nexus = callback.nexus().filter(|_| callback.is_message())?;
     message_to(nexus, seq, completion(state, nexus)?)

@@ -40,26 +40,28 @@ pub fn leads_to_stuck(attempt: &FunctionAttempt) -> bool {
 pub fn normalized(given: Option<BulkAction>, limits: &Limits) -> Result<BulkAction, Rejection> {
     let mut action = given.unwrap_or_default();
     action.filter.take_if(|filter| *filter == WorkFilter::default());
-    let checked = check_size(&action, limits).and_then(|()| match action.verb() {
-        Verb::Unspecified => {
-            Err("the action needs a verb: retry, promote, remove, cancel or replay".to_owned())
-        }
+    check_size(&action, limits)?;
+    match action.verb() {
+        Verb::Unspecified => Err(Rejection::invalid(
+            "the action needs a verb: retry, promote, remove, cancel or replay",
+        )),
         verb if action.force && verb != Verb::Replay => {
-            Err("only a replay can be forced".to_owned())
+            Err(Rejection::invalid("only a replay can be forced"))
         }
         Verb::Retry | Verb::Promote | Verb::Remove => for_jobs(&mut action),
         Verb::Cancel | Verb::Replay => for_runs(&mut action),
-    });
-    checked.map_err(Rejection::InvalidArgument)?;
+    }?;
     let mut seen = BTreeSet::new();
     action.ids.retain(|id| seen.insert(id.clone()));
     Ok(action)
 }
 
-fn check_size(action: &BulkAction, limits: &Limits) -> Result<(), String> {
+fn check_size(action: &BulkAction, limits: &Limits) -> Result<(), Rejection> {
     let ids_max = limits.batch_executions_max;
     if action.ids.len() > ids_max {
-        return Err(format!("an action takes at most {ids_max} ids; use a filter for more"));
+        return Err(Rejection::invalid(format!(
+            "an action takes at most {ids_max} ids; use a filter for more"
+        )));
     }
     let WorkFilter { after, before, name, error, text, id } =
         &action.filter.clone().unwrap_or_default();
@@ -67,20 +69,24 @@ fn check_size(action: &BulkAction, limits: &Limits) -> Result<(), String> {
     let mut texts =
         [after, before, name, error, text, id].into_iter().chain(names).chain(&action.ids);
     match texts.any(|text| text.len() > TEXT_MAX) {
-        true => Err(format!("each text of an action may have at most {TEXT_MAX} bytes")),
+        true => Err(Rejection::invalid(format!(
+            "each text of an action may have at most {TEXT_MAX} bytes"
+        ))),
         false => Ok(()),
     }
 }
 
-fn for_jobs(action: &mut BulkAction) -> Result<(), String> {
+fn for_jobs(action: &mut BulkAction) -> Result<(), Rejection> {
     let verb = verb_word(action.verb());
     let selects_runs =
         !action.function_id.is_empty() || action.run_status != 0 || action.only_stuck;
     if selects_runs || !action.from_step.is_empty() {
-        return Err(format!("{verb} is for jobs, so it takes no function, run status or step"));
+        return Err(Rejection::invalid(format!(
+            "{verb} is for jobs, so it takes no function, run status or step"
+        )));
     }
     if action.job_queue.is_empty() {
-        return Err(format!("{verb} needs a job queue"));
+        return Err(Rejection::invalid(format!("{verb} needs a job queue")));
     }
     let (allowed, default): (&[JobState], &[JobState]) = match action.verb() {
         Verb::Retry => (&[JobState::Failed, JobState::Completed], &[JobState::Failed]),
@@ -95,28 +101,33 @@ fn for_jobs(action: &mut BulkAction) -> Result<(), String> {
     action.job_states.dedup();
     let choice = either(allowed.iter().map(|state| state.word()));
     if action.job_states.is_empty() {
-        return Err(format!("{verb} needs the states of the jobs: {choice}"));
+        return Err(Rejection::invalid(format!("{verb} needs the states of the jobs: {choice}")));
     }
     let mut states = action.job_states.iter().map(|it| JobState::try_from(*it).unwrap_or_default());
     match states.find(|state| !allowed.contains(state)) {
-        Some(state) => Err(format!("cannot {verb} {} jobs, only {choice} ones", state.word())),
+        Some(state) => Err(Rejection::invalid(format!(
+            "cannot {verb} {} jobs, only {choice} ones",
+            state.word()
+        ))),
         None => Ok(()),
     }
 }
 
-fn for_runs(action: &mut BulkAction) -> Result<(), String> {
+fn for_runs(action: &mut BulkAction) -> Result<(), Rejection> {
     use FunctionRunStatus::{Canceled, Completed, Failed, Running};
     let verb = verb_word(action.verb());
     if !action.job_queue.is_empty() || !action.job_states.is_empty() {
-        return Err(format!("{verb} is for function runs, so it takes no job queue or job state"));
+        return Err(Rejection::invalid(format!(
+            "{verb} is for function runs, so it takes no job queue or job state"
+        )));
     }
     let allowed: &[FunctionRunStatus] = match action.verb() {
         Verb::Replay if action.only_stuck => {
-            return Err("a stuck run has not ended; cancel it before a replay".to_owned());
+            return Err(Rejection::invalid("a stuck run has not ended; cancel it before a replay"));
         }
         Verb::Replay => &[Failed, Canceled, Completed],
         _ if action.from_step.is_empty() => &[Running],
-        _ => return Err("only a replay can begin at a step".to_owned()),
+        _ => return Err(Rejection::invalid("only a replay can begin at a step")),
     };
     if action.run_status == 0 {
         action.set_run_status(allowed[0]);
@@ -125,7 +136,10 @@ fn for_runs(action: &mut BulkAction) -> Result<(), String> {
         return Ok(());
     }
     let choice = either(allowed.iter().copied().map(status_word));
-    Err(format!("cannot {verb} {} runs, only {choice} ones", status_word(action.run_status())))
+    Err(Rejection::invalid(format!(
+        "cannot {verb} {} runs, only {choice} ones",
+        status_word(action.run_status())
+    )))
 }
 
 /// "retry"
@@ -172,7 +186,7 @@ pub(super) fn in_words(action: &BulkAction) -> String {
         ("whose id has", &filter.id),
         ("after", &filter.after),
         ("before", &filter.before),
-        ("with the ids", &prose::cut(&action.ids.join(", "), 200)),
+        ("with the ids", &text::cut(&action.ids.join(", "), 200)),
     ];
     for (label, value) in parts.into_iter().filter(|(_, value)| !value.is_empty()) {
         // Writing to a string cannot fail.

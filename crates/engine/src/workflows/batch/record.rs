@@ -8,7 +8,7 @@ pub(super) use crate::values::formats::batch::Created;
 pub use crate::values::formats::batch::change::Kind as ChangeKind;
 use crate::values::time::Timestamp;
 
-/// The progress keeps so many of the targets that have failed.
+/// The progress keeps this many of the targets that have failed.
 const FAILURES_MAX: usize = 20;
 
 impl From<ChangeKind> for Change {

@@ -15,7 +15,7 @@ pub use crate::values::formats::batch::{Position, Preview, Snapshot};
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
-/// A snapshot knows so many targets by their ids.
+/// A snapshot knows this many targets by their ids.
 const KNOWN_MAX: usize = 100;
 const SAMPLE_MAX: usize = 10;
 /// The page token has the sample, and must fit into an address.
@@ -101,7 +101,7 @@ impl Preview {
         if self.sample.len() < SAMPLE_MAX
             && self.sample.iter().map(BulkTarget::encoded_len).sum::<usize>() < SAMPLE_BYTES
         {
-            let (name, error) = (prose::cut(&target.name, 60), prose::cut(&target.error, 160));
+            let (name, error) = (text::cut(&target.name, 60), text::cut(&target.error, 160));
             self.sample.push(BulkTarget { name, error, ..target });
         }
     }
@@ -123,7 +123,7 @@ fn moment(field: &str, text: &str, now: Timestamp) -> Result<Option<i64>, Reject
     if text.trim().is_empty() {
         return Ok(None);
     }
-    let time = prose::typed::moment(text, instant(now.0), &TimeZone::UTC)
+    let time = text::typed::moment(text, instant(now.0), &TimeZone::UTC)
         .map_err(|mistake| Rejection::invalid(format!("{field}: {mistake}")))?;
     Ok(Some(i64::try_from(time.as_nanosecond().max(0)).unwrap_or(i64::MAX)))
 }

@@ -13,12 +13,6 @@ use crate::values::rejection::Rejection;
 const NO_ACTIVITY: &str = "Either activity type must be set, or match all should be set to true";
 
 /// # Errors
-/// INVALID_ARGUMENT with the documented texts.
-pub fn validate(request: &StartBatchOperationRequest) -> Result<(), Rejection> {
-    check(request).map_err(Rejection::InvalidArgument)
-}
-
-/// # Errors
 /// INVALID_ARGUMENT if the query is too long, or the request names too many executions.
 pub fn check_size(request: &StartBatchOperationRequest, limits: &Limits) -> Result<(), Rejection> {
     let limit = limits.batch_executions_max;
@@ -35,7 +29,9 @@ pub fn check_size(request: &StartBatchOperationRequest, limits: &Limits) -> Resu
     Ok(())
 }
 
-fn check(request: &StartBatchOperationRequest) -> Result<(), String> {
+/// # Errors
+/// INVALID_ARGUMENT with the documented texts.
+pub fn validate(request: &StartBatchOperationRequest) -> Result<(), Rejection> {
     let selectors = [
         !request.visibility_query.is_empty(),
         !request.executions.is_empty(),
@@ -45,24 +41,25 @@ fn check(request: &StartBatchOperationRequest) -> Result<(), String> {
     let operation = match &request.operation {
         Some(operation) if !request.reason.is_empty() && selectors > 0 => operation,
         _ => {
-            return Err(
+            return Err(Rejection::invalid(
                 "must provide required parameters: BatchType,Reason,Namespace, AND one of \
-                        (Query OR Executions OR TargetExecutions)"
-                    .to_owned(),
-            );
+                        (Query OR Executions OR TargetExecutions)",
+            ));
         }
     };
     if request.job_id.is_empty() {
-        return Err("JobId is not set on request.".to_owned());
+        return Err(Rejection::invalid("JobId is not set on request."));
     }
     // A script has joined variables that are not set.
     if !request.visibility_query.is_empty() && request.visibility_query.trim().is_empty() {
-        return Err("invalid visibility query: it is blank; give it a condition".to_owned());
+        return Err(Rejection::invalid(
+            "invalid visibility query: it is blank; give it a condition",
+        ));
     }
     if selectors > 1 {
-        return Err(
-            "visibility query, executions, and target executions are mutually exclusive".to_owned()
-        );
+        return Err(Rejection::invalid(
+            "visibility query, executions, and target executions are mutually exclusive",
+        ));
     }
     if matches!(
         operation,
@@ -70,19 +67,22 @@ fn check(request: &StartBatchOperationRequest) -> Result<(), String> {
             | Operation::TerminateNexusOperationsOperation(_)
             | Operation::DeleteNexusOperationsOperation(_)
     ) {
-        return Err(format!("{} is not served by this version of Steadfast", name(operation)));
+        return Err(Rejection::invalid(format!(
+            "{} is not served by this version of Steadfast",
+            name(operation)
+        )));
     }
     target_types(request, operation)?;
     match operation {
         Operation::SignalOperation(signal) if signal.signal.is_empty() => {
-            Err("must provide signal name".to_owned())
+            Err(Rejection::invalid("must provide signal name"))
         }
         Operation::UpdateWorkflowOptionsOperation(update) => {
             if update.workflow_execution_options.is_none() {
-                return Err("must provide UpdateOptions".to_owned());
+                return Err(Rejection::invalid("must provide UpdateOptions"));
             }
             if update.update_mask.is_none() {
-                return Err("must provide UpdateMask".to_owned());
+                return Err(Rejection::invalid("must provide UpdateMask"));
             }
             Ok(())
         }
@@ -90,7 +90,7 @@ fn check(request: &StartBatchOperationRequest) -> Result<(), String> {
         Operation::UnpauseActivitiesOperation(unpause) => {
             use batch::batch_operation_unpause_activities::Activity;
             match &unpause.activity {
-                None => Err("activity filter must be set".to_owned()),
+                None => Err(Rejection::invalid("activity filter must be set")),
                 Some(Activity::Type(kind)) => activity(!kind.is_empty()),
                 Some(Activity::MatchAll(all)) => activity(*all),
             }
@@ -98,7 +98,7 @@ fn check(request: &StartBatchOperationRequest) -> Result<(), String> {
         Operation::ResetActivitiesOperation(reset) => {
             use batch::batch_operation_reset_activities::Activity;
             match &reset.activity {
-                None => Err("must provide ActivityType or MatchAll".to_owned()),
+                None => Err(Rejection::invalid("must provide ActivityType or MatchAll")),
                 Some(Activity::Type(kind)) => activity(!kind.is_empty()),
                 Some(Activity::MatchAll(all)) => activity(*all),
             }
@@ -109,7 +109,10 @@ fn check(request: &StartBatchOperationRequest) -> Result<(), String> {
 }
 
 /// Checks that the named targets are of the kind that the operation is for.
-fn target_types(request: &StartBatchOperationRequest, operation: &Operation) -> Result<(), String> {
+fn target_types(
+    request: &StartBatchOperationRequest,
+    operation: &Operation,
+) -> Result<(), Rejection> {
     let expected = if is_about_activities(operation) {
         ExecutionType::Activity
     } else {
@@ -124,35 +127,42 @@ fn target_types(request: &StartBatchOperationRequest, operation: &Operation) -> 
         return Ok(());
     };
     let (given, operation) = (target.r#type(), name(operation));
-    Err(format!(
+    Err(Rejection::invalid(format!(
         "target_executions[{at}] has type {given:?}, but operation \
          *workflowservice.StartBatchOperationRequest_{operation} requires {expected:?}"
-    ))
+    )))
 }
 
-fn reset_target(reset: &batch::BatchOperationReset) -> Result<(), String> {
+fn reset_target(reset: &batch::BatchOperationReset) -> Result<(), Rejection> {
     match &reset.options {
-        Some(options) if options.target.is_none() => Err("batch reset missing target".to_owned()),
+        Some(options) if options.target.is_none() => {
+            Err(Rejection::invalid("batch reset missing target"))
+        }
         Some(_) => Ok(()),
         None => match ResetType::try_from(reset.reset_type) {
-            Ok(ResetType::Unspecified) => Err("unknown batch reset type Unspecified".to_owned()),
+            Ok(ResetType::Unspecified) => {
+                Err(Rejection::invalid("unknown batch reset type Unspecified"))
+            }
             Ok(_) => Ok(()),
-            Err(_) => Err(format!("unknown batch reset type {}", reset.reset_type)),
+            Err(_) => {
+                Err(Rejection::invalid(format!("unknown batch reset type {}", reset.reset_type)))
+            }
         },
     }
 }
 
-fn activity_options(update: &batch::BatchOperationUpdateActivityOptions) -> Result<(), String> {
+fn activity_options(update: &batch::BatchOperationUpdateActivityOptions) -> Result<(), Rejection> {
     use batch::batch_operation_update_activity_options::Activity;
     match (update.activity_options.is_some(), update.restore_original) {
         (true, true) => {
-            return Err("cannot set both activity options and restore original".to_owned());
+            return Err(Rejection::invalid(
+                "cannot set both activity options and restore original",
+            ));
         }
         (false, false) => {
-            return Err(
-                "Either activity type must be set, or restore original should be set to true"
-                    .to_owned(),
-            );
+            return Err(Rejection::invalid(
+                "Either activity type must be set, or restore original should be set to true",
+            ));
         }
         _ => {}
     }
@@ -163,8 +173,8 @@ fn activity_options(update: &batch::BatchOperationUpdateActivityOptions) -> Resu
     }
 }
 
-fn activity(is_named: bool) -> Result<(), String> {
-    if is_named { Ok(()) } else { Err(NO_ACTIVITY.to_owned()) }
+fn activity(is_named: bool) -> Result<(), Rejection> {
+    if is_named { Ok(()) } else { Err(Rejection::invalid(NO_ACTIVITY)) }
 }
 
 /// The name in error texts.

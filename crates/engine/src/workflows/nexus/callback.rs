@@ -10,7 +10,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 use super::endpoint::host;
-use crate::machine::{Envelope, Kind, Message, NexusCompletion, NexusOutcome};
+use crate::machine::{AddressedMessage, Kind, Message, NexusCompletion, NexusOutcome};
 pub use crate::values::formats::nexus::CallbackToken;
 use crate::values::limits::{AllowedAddress, Limits};
 use crate::values::rejection::Rejection;
@@ -150,9 +150,13 @@ pub(crate) fn completion_for(nexus: &Nexus, outcome: NexusOutcome) -> NexusCompl
 
 /// The message to the receiver. For a workflow, that is the current run, because a reset may have carried the operation
 /// to another run. For a standalone operation, it is a certain run.
-pub(crate) fn message_to(nexus: &Nexus, seq: u64, completion: NexusCompletion) -> Option<Envelope> {
+pub(crate) fn message_to(
+    nexus: &Nexus,
+    seq: u64,
+    completion: NexusCompletion,
+) -> Option<AddressedMessage> {
     let token = CallbackToken::decode_header(nexus.header.get(TOKEN_HEADER)?)?;
-    Some(Envelope {
+    Some(AddressedMessage {
         seq,
         namespace_id: Uuid::parse_str(&token.namespace_id).unwrap_or(Uuid::nil()),
         kind: token.kind().unwrap_or(Kind::Workflow),

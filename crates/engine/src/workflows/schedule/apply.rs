@@ -11,7 +11,7 @@ use proto::temporal::api::schedule::v1::{Schedule, ScheduleActionResult};
 use uuid::Uuid;
 
 use super::record::{
-    Change, ChangeKind, Closed, Created, Imported, Start, Started, Stopped, Updated,
+    Cause, Change, ChangeKind, Closed, Created, Imported, Start, Started, Stopped, Updated,
 };
 use super::spec::Budget;
 use super::state::{
@@ -38,6 +38,7 @@ impl Journaled for State {
 
     fn apply(&mut self, change: &Change, at: Timestamp) {
         let Some(kind) = &change.kind else { return };
+        self.fold_health(kind, at);
         let core = &mut self.core;
         if !matches!(kind, ChangeKind::ProcessedTo(_)) {
             core.changed_time = at.0;
@@ -83,6 +84,11 @@ impl Journaled for State {
             }
             ChangeKind::Missed(count) => core.missed_catchup_window += signed(*count),
             ChangeKind::Overrun(count) => core.buffer_dropped += signed(*count),
+            ChangeKind::PassedOver(passed) if passed.cause() == Cause::Superseded => {
+                core.overlap_skipped += signed(passed.count);
+                self.take_buffered(passed.first.number);
+            }
+            ChangeKind::PassedOver(_) | ChangeKind::GracePeriod(_) => {}
             ChangeKind::Buffered(start) => {
                 core.last_number = start.number;
                 core.buffer.push(*start);
@@ -166,6 +172,7 @@ impl Journaled for State {
             requested.workflow_id = state.action_workflow_id(&requested.start);
         }
         state.core.requested = requested;
+        state.derive_history();
         (state.run_id == run_id).then_some(state)
     }
 
@@ -201,6 +208,7 @@ impl State {
         let running = core.running.iter().map(|running| running.number);
         let numbers = core.recent.iter().map(|recent| recent.number).chain(running);
         core.last_number = numbers.fold(core.last_number, u64::max);
+        self.derive_history();
     }
 
     fn update(&mut self, updated: &Updated, at: Timestamp) {
@@ -266,6 +274,9 @@ impl State {
                 cancelled: false,
                 terminated: false,
             });
+        }
+        if !started.records_all_ends {
+            self.forget_unfollowed_runs();
         }
     }
 

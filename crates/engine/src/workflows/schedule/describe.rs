@@ -17,7 +17,7 @@ use crate::values::time::Timestamp;
 const FUTURE_MAX: usize = 10;
 /// How many matching times are listed.
 const MATCHING_MAX: usize = 1000;
-/// After so many calls of [`MatchingTimes::search`], the search fails.
+/// After this many calls of [`MatchingTimes::search`], the search fails.
 const PORTIONS_MAX: usize = 200;
 
 /// # Errors

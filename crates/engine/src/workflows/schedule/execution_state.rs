@@ -5,7 +5,7 @@ use prost::Message;
 use super::state::State;
 use super::{index_row, outbox};
 use crate::Namespace;
-use crate::machine::{Effect, Envelope, ExecutionState, Identity, IndexRow, Kind};
+use crate::machine::{AddressedMessage, Effect, ExecutionState, Identity, IndexRow, Kind};
 use crate::values::time::Timestamp;
 
 impl ExecutionState for State {
@@ -39,7 +39,7 @@ impl ExecutionState for State {
         outbox::messages_after(self, 0)
     }
 
-    fn message(&self, seq: u64) -> Option<Envelope> {
+    fn message(&self, seq: u64) -> Option<AddressedMessage> {
         outbox::message(self, seq)
     }
 
@@ -49,7 +49,7 @@ impl ExecutionState for State {
 
     fn weight(&self) -> usize {
         /// The structures and the compiled spec.
-        const BYTES: usize = 2 << 10;
+        const BYTES: usize = 3 << 10;
         BYTES + 2 * self.core.encoded_len()
     }
 

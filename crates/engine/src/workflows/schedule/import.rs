@@ -85,6 +85,7 @@ impl Foreign {
             id: super::workflow_id(&self.schedule_id),
             run_id: Bytes::copy_from_slice(self.run_id.as_bytes()),
             number,
+            is_backfill: false,
         };
         all.into_iter().map(|(number, id)| (id.to_owned(), watcher(number))).collect()
     }

@@ -13,7 +13,12 @@ use crate::Namespace;
 use crate::machine::{ExecutionState, IndexRow, Kind, typed_attributes};
 use crate::search::search_attributes::NAMESPACE_DIVISION;
 use crate::search::search_attributes::value::Value;
+use crate::values::formats::schedule::{MemoAppendix, Summary};
+use crate::values::recurring::{self, LISTED_RUNS_MAX};
 use crate::values::time::Timestamp;
+
+/// From this time on, an open schedule is failing or overdue. The store can filter by this attribute, but no client sees it.
+pub const ATTENTION_TIME: &str = "steadfast:schedule-attention-time";
 
 /// The memo field with a `ScheduleListInfo`.
 const INFO: &str = "ScheduleInfo";
@@ -26,6 +31,7 @@ const TASK_QUEUE: &str = "temporal-sys-per-ns-tq";
 
 /// How many calendars, intervals and exclusions a list shows.
 const SPEC_MAX: usize = 10;
+const WHEN_CHARS_MAX: usize = 500;
 
 pub(super) fn row(state: &State, namespace: &Namespace) -> IndexRow {
     let core = &state.core;
@@ -42,7 +48,10 @@ pub(super) fn row(state: &State, namespace: &Namespace) -> IndexRow {
         fields.insert(NAMESPACE_DIVISION.to_owned(), division);
     }
     let typed = typed_attributes(&all, namespace);
-    let attributes = typed.filter(|(name, _)| name != NAMESPACE_DIVISION).collect();
+    let typed = typed.filter(|(name, _)| name != NAMESPACE_DIVISION && name != ATTENTION_TIME);
+    let summary = state.is_open().then(|| summary(state));
+    let attributes = typed.chain(summary.as_ref().map(attention)).collect();
+    let appendix = MemoAppendix { summary };
     IndexRow {
         status: state.status() as i32,
         workflow_type: Arc::from(WORKFLOW_TYPE),
@@ -51,11 +60,32 @@ pub(super) fn row(state: &State, namespace: &Namespace) -> IndexRow {
         execution_time: start_time,
         close_time: state.close_time(),
         root: own,
-        memo: memo.encode_to_vec().into(),
+        memo: [memo.encode_to_vec(), appendix.encode_to_vec()].concat().into(),
         search_attributes: all.encode_to_vec().into(),
         attributes,
         ..IndexRow::default()
     }
+}
+
+fn summary(state: &State) -> Summary {
+    let mut summary = state.summary(LISTED_RUNS_MAX);
+    // The health has the last error. Ten more would double the size of the row.
+    summary.runs.iter_mut().filter(|run| !run.id.is_empty()).for_each(|run| run.error.clear());
+    let spec = state.schedule().and_then(|schedule| schedule.spec.as_ref());
+    let cut = spec.filter(|spec| {
+        let calendars = spec.structured_calendar.len().max(spec.exclude_structured_calendar.len());
+        calendars.max(spec.interval.len()) > SPEC_MAX
+    });
+    summary.when = cut.cloned().map(|mut spec| {
+        spec::fill_ranges(&mut spec);
+        text::cut(&due_times::words::when(&spec), WHEN_CHARS_MAX)
+    });
+    summary
+}
+
+fn attention(summary: &Summary) -> (String, Value) {
+    let time = recurring::attention_time(&summary.health).filter(|_| !summary.is_paused_by_person);
+    (ATTENTION_TIME.to_owned(), Value::Datetime(time.map_or(i64::MAX, |time| time.0)))
 }
 
 fn info_payload(state: &State) -> Payload {

@@ -4,8 +4,9 @@
 //!
 //! - [`spec`]: the times at which a schedule is due
 //! - `policy.rs`: the overlap policies
-//! - `advance.rs`: the processing of times, backfills and buffered starts
+//! - `due_times.rs`: times become buffered starts. `advance.rs`: backfills, and the buffered starts
 //! - `apply.rs`: the fold. `restart.rs`: a short journal with the same fold
+//! - `health.rs`, `history.rs`: what has become of each time. `earlier.rs` derives that for older data, and `work.rs` shows it
 //! - `client/`: requests of clients
 //! - `outbox.rs`, `message.rs`: messages to and from workflows
 //!
@@ -17,7 +18,11 @@ mod advance;
 mod apply;
 mod client;
 mod describe;
+mod due_times;
+mod earlier;
 mod execution_state;
+mod health;
+mod history;
 pub mod import;
 mod index_row;
 mod message;
@@ -28,22 +33,25 @@ mod restart;
 pub mod spec;
 pub mod state;
 mod step;
+mod work;
 
 #[cfg(test)]
 mod tests;
 
+use proto::steadfast::api::v1::ChangeRecurringWorkRequest;
 use proto::temporal::api::workflowservice::v1::{PatchScheduleRequest, UpdateScheduleRequest};
 
-use crate::machine::{ActionClosed, Machine, MessageAnswer, Reply};
+use crate::machine::{ActionClosed, ExecutionState, Machine, MessageAnswer, Reply};
 use crate::values::ids::Now;
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 pub(crate) use client::create::create;
 pub use describe::{MatchingTimes, describe};
-pub use index_row::{list_info, shown_memo, shown_search_attributes};
+pub use index_row::{ATTENTION_TIME, list_info, shown_memo, shown_search_attributes};
 use spec::Budget;
 pub use state::State;
 use step::Step;
+pub use work::{listed_work, recurring_work};
 
 /// The workflow id of a schedule is this prefix and the schedule's id.
 pub const WORKFLOW_ID_PREFIX: &str = "temporal-sys-scheduler:";
@@ -57,6 +65,7 @@ pub fn workflow_id(schedule_id: &str) -> String {
 pub enum Input {
     Update(Box<UpdateScheduleRequest>),
     Patch(Box<PatchScheduleRequest>),
+    Change(Box<ChangeRecurringWorkRequest>),
     Delete,
     /// A deadline may have passed.
     Deadline,
@@ -85,11 +94,16 @@ impl Machine for State {
         match input {
             Input::Update(request) => client::update::update(step, *request)?,
             Input::Patch(request) => client::patch::patch(step, *request)?,
+            Input::Change(request) => client::change::change(step, *request)?,
             Input::Delete => client::delete::delete(step)?,
             Input::Deadline => advance::advance(step),
             Input::ActionClosed(closed) => {
+                let answer = match closed.is_from_queue() && !step.state.is_open() {
+                    true => MessageAnswer::NotFound(()),
+                    false => MessageAnswer::Taken(()),
+                };
                 message::closed(step, *closed);
-                reply = Reply::MessageAnswer(MessageAnswer::Taken(()));
+                reply = Reply::MessageAnswer(answer);
             }
             Input::MessageAnswered(seq, answer) => message::answered(step, seq, answer),
         }

@@ -8,33 +8,36 @@ use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
 use super::record::Start;
 use super::state::{OutboxEntry, RequestedStart, State};
 use crate::machine::{
-    Effect, Envelope, JobRequest, Kind, Message, StartScheduled, StopAction, Watcher, job_queue,
+    AddressedMessage, Effect, JobRequest, Kind, Message, StartScheduled, StopAction, Watcher,
+    job_queue,
 };
 use crate::search::search_attributes::value::Value;
+use crate::values::formats::machine::JobAction;
 use crate::values::retry;
-use crate::values::time::Timestamp;
+use crate::values::time::{Timestamp, duration};
 
 /// The messages that were queued after this one.
 pub(super) fn messages_after(state: &State, seq: u64) -> Vec<Effect> {
     let queued = state.core.outbox.iter();
     let queued = queued.filter(|queued| queued.seq > seq);
-    queued.filter_map(|queued| envelope(state, queued)).map(Effect::Send).collect()
+    queued.filter_map(|queued| addressed(state, queued)).map(Effect::Send).collect()
 }
 
 /// The message with this number.
-pub(super) fn message(state: &State, seq: u64) -> Option<Envelope> {
+pub(super) fn message(state: &State, seq: u64) -> Option<AddressedMessage> {
     let queued = state.core.outbox.iter().find(|queued| queued.seq == seq)?;
-    envelope(state, queued)
+    addressed(state, queued)
 }
 
-fn envelope(state: &State, queued: &OutboxEntry) -> Option<Envelope> {
+fn addressed(state: &State, queued: &OutboxEntry) -> Option<AddressedMessage> {
     let (workflow_id, message) = match &queued.stop {
         Some(execution) => {
             // A job has its task queue in place of a run id.
             if let Some(request) =
                 job_request(state, queued, &execution.run_id, &execution.workflow_id)
             {
-                let request = JobRequest { withdraws: true, ..request };
+                let action = JobAction { terminates: queued.terminate, ..JobAction::default() };
+                let request = JobRequest { withdraws: true, action: Some(action), ..request };
                 return Some(request.into_envelope(queued.seq, state.namespace_id));
             }
             (execution.workflow_id.clone(), stop(state, queued, execution))
@@ -45,20 +48,22 @@ fn envelope(state: &State, queued: &OutboxEntry) -> Option<Envelope> {
             let request = start_request(state, requested)?;
             let task_queue = request.task_queue.as_ref().map_or("", |queue| &queue.name);
             if let Some(job) = job_request(state, queued, task_queue, &request.workflow_id) {
+                let is_backfill = requested.start.is_backfill;
+                let action = Some(JobAction { is_backfill, ..job_action(&request) });
                 let name = request.workflow_type.unwrap_or_default().name;
-                let job = JobRequest { name, input: request.input, ..job };
+                let job = JobRequest { name, input: request.input, action, ..job };
                 return Some(job.into_envelope(queued.seq, state.namespace_id));
             }
             (
                 request.workflow_id.clone(),
                 Message::StartScheduled(Box::new(StartScheduled {
-                    watcher: watcher(state, queued.number),
+                    watcher: watcher(state, &requested.start),
                     request,
                 })),
             )
         }
     };
-    Some(Envelope {
+    Some(AddressedMessage {
         seq: queued.seq,
         namespace_id: state.namespace_id,
         kind: Kind::Workflow,
@@ -87,6 +92,16 @@ fn job_request(
     })
 }
 
+fn job_action(request: &StartWorkflowExecutionRequest) -> JobAction {
+    let millis = |timeout: Option<proto::Duration>| duration(timeout.as_ref()).as_millis() as u64;
+    JobAction {
+        run_timeout_ms: millis(request.workflow_run_timeout),
+        execution_timeout_ms: millis(request.workflow_execution_timeout),
+        retry_policy: request.retry_policy.clone(),
+        ..JobAction::default()
+    }
+}
+
 fn stop(state: &State, queued: &OutboxEntry, execution: &WorkflowExecution) -> Message {
     let how = if queued.terminate { "terminated" } else { "cancelled" };
     Message::StopAction(Box::new(StopAction {
@@ -99,8 +114,13 @@ fn stop(state: &State, queued: &OutboxEntry, execution: &WorkflowExecution) -> M
 }
 
 /// The receiver of the action's result.
-fn watcher(state: &State, number: u64) -> Watcher {
-    Watcher { id: state.id.to_string(), run_id: state.run_id.into_bytes().to_vec().into(), number }
+fn watcher(state: &State, start: &Start) -> Watcher {
+    Watcher {
+        id: state.id.to_string(),
+        run_id: state.run_id.into_bytes().to_vec().into(),
+        number: start.number,
+        is_backfill: start.is_backfill,
+    }
 }
 
 fn identity(state: &State) -> String {

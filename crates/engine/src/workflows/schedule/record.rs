@@ -1,10 +1,24 @@
 //! The records of the journal.
 
 pub(crate) use crate::values::formats::schedule::change::Kind as ChangeKind;
+pub(crate) use crate::values::formats::schedule::passed_over::Cause;
 pub(crate) use crate::values::formats::schedule::{
-    Backfill, Change, Closed, Created, Imported, Paused, Refused, Start, StartRequested, Started,
-    Stopped, Updated,
+    Backfill, Change, Closed, Created, GracePeriod, Imported, PassedOver, Paused, Refused, Start,
+    StartRequested, Started, Stopped, Updated,
 };
+use crate::values::time::Timestamp;
+
+impl Start {
+    /// Without a number yet.
+    pub(super) fn due(nominal: Timestamp, actual: Timestamp) -> Self {
+        Self { nominal_time: nominal.0, actual_time: actual.0, ..Self::default() }
+    }
+
+    /// For a trigger or a backfill.
+    pub(super) fn by_hand(self, overlap_policy: i32) -> Self {
+        Self { overlap_policy, manual: true, ..self }
+    }
+}
 
 impl From<ChangeKind> for Change {
     fn from(kind: ChangeKind) -> Self {

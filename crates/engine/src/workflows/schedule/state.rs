@@ -10,10 +10,11 @@ use uuid::Uuid;
 
 use super::record::Start;
 use super::spec::{Budget, Next, Spec, SpecError};
-use crate::machine::{ExecutionState, Machine};
+use crate::machine::{ExecutionState, Machine, job_queue};
 pub use crate::values::formats::schedule::Running;
 pub(crate) use crate::values::formats::schedule::{Core, OutboxEntry, Recent, RequestedStart};
 use crate::values::ids::Now;
+use crate::values::recurring;
 use crate::values::steady_time::until_wall_shows;
 use crate::values::time::{Timestamp, duration};
 
@@ -128,14 +129,16 @@ impl State {
         self.backfills_at().is_some_and(|at| at <= now || at > now.after(BACKFILL_PAUSE))
     }
 
-    /// When a schedule without further actions expires. `None` if it has any.
+    /// When a schedule without further actions expires. `None` if it has any, or if its expiry would end a problem.
     pub(super) fn idle_until(&self) -> Option<Timestamp> {
         let core = &self.core;
         let busy = self.paused()
+            || recurring::attention_time(&core.history.health).is_some()
             || !core.backfills.is_empty()
             || !core.requested.is_empty()
             || !core.buffer.is_empty()
-            || !core.running.is_empty();
+            || !core.running.is_empty()
+            || core.history.runs.iter().any(|kept| kept.is_open);
         if busy || (self.next != Next::Never && self.may_act(false)) {
             return None;
         }
@@ -245,6 +248,22 @@ impl State {
         Some(start)
     }
 
+    /// The queue of the jobs that it adds in place of workflows.
+    pub(super) fn job_queue(&self) -> Option<&str> {
+        job_queue(&self.action()?.task_queue.as_ref()?.name)
+    }
+
+    pub(super) fn buffered(&self, number: u64) -> Option<Start> {
+        self.core.buffer.iter().find(|start| start.number == number).copied()
+    }
+
+    /// The id of an open action that others may not overlap.
+    pub(super) fn in_the_way(&self) -> Option<&str> {
+        let running = self.core.running.first().map(|it| it.execution.workflow_id.as_str());
+        let requested = self.core.requested.iter().find(|requested| !requested.allow_all);
+        running.or(requested.map(|requested| requested.workflow_id.as_str()))
+    }
+
     /// The id of the workflow that a start begins now.
     pub(super) fn action_workflow_id(&self, start: &Start) -> String {
         let base = self.action().map_or("", |action| &action.workflow_id);
@@ -270,6 +289,18 @@ impl State {
             Ok(Overlap::Unspecified) | Err(_) => overlap_policy(self.policies()),
             Ok(policy) => policy,
         }
+    }
+
+    /// The overlap policy of a start that must wait where others would be skipped.
+    pub(super) fn policy_without_skips(&self) -> Overlap {
+        match overlap_policy(self.policies()) {
+            Overlap::Skip | Overlap::BufferOne => Overlap::BufferAll,
+            policy => policy,
+        }
+    }
+
+    pub(super) fn catches_up_once(&self) -> bool {
+        (*self.spec).as_ref().is_ok_and(Spec::catches_up_once)
     }
 
     pub(super) fn schedule_state(&self) -> Option<&ScheduleState> {

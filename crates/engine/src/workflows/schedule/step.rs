@@ -1,7 +1,7 @@
 //! What a step of a schedule can do, besides recording changes.
 
 use super::outbox;
-use super::record::{Change, ChangeKind};
+use super::record::{Cause, Change, ChangeKind};
 use super::state::State;
 use crate::machine;
 use crate::machine::{ActionResult, Effect, Observation};
@@ -37,6 +37,9 @@ fn observation(change: &Change) -> Option<Observation> {
     let (result, count) = match change.kind.as_ref()? {
         ChangeKind::Started(_) => (ActionResult::Started, 1),
         ChangeKind::Skipped(_) => (ActionResult::Skipped, 1),
+        ChangeKind::PassedOver(passed) if passed.cause() == Cause::Superseded => {
+            (ActionResult::Skipped, passed.count)
+        }
         ChangeKind::Refused(refused) if refused.overlaps => (ActionResult::Skipped, 1),
         ChangeKind::Refused(_) => (ActionResult::Refused, 1),
         ChangeKind::Missed(count) => (ActionResult::Missed, *count),

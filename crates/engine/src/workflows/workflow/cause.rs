@@ -4,8 +4,8 @@
 use proto::steadfast::api::v1::Reason;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::history_event::Attributes;
-use sdks::small::{FailedCall, Timer};
-use sdks::{failure, said};
+use sdk_failures::small::{CallKind, FailedCall, Timer};
+use sdk_failures::{failure, said};
 
 use super::State;
 use super::state::Problem;
@@ -69,15 +69,18 @@ impl Cause {
                     Some(FailureInfo::ActivityFailureInfo(info)) => {
                         info.activity_type.clone().map(|kind| kind.name)
                     }
-                    _ => FailedCall::read(step).map(|call| prose::cut(&call.name, STEP_CHARS_MAX)),
+                    // The id of a child would put each run into a group of its own.
+                    _ => FailedCall::read(step)
+                        .filter(|call| call.kind != CallKind::Child)
+                        .map(|call| text::cut(&call.name, STEP_CHARS_MAX)),
                 });
                 let activity = activity.unwrap_or_default();
                 Some(Self::new(Reason::Failed, &activity, Some(failure::group(failure))))
             }
             Attributes::WorkflowExecutionTimedOutEventAttributes(_) => {
                 let activities = state.activities.iter().map(|(_, activity)| activity);
-                let mut activities =
-                    activities.filter(|it| !sdks::session::is_internal_activity(it.type_name()));
+                let mut activities = activities
+                    .filter(|it| !sdk_failures::session::is_internal_activity(it.type_name()));
                 let running = activities.find(|activity| activity.started.is_some());
                 let activity = running.map_or("", |activity| activity.type_name());
                 Some(Self::new(Reason::TimedOut, activity, None))

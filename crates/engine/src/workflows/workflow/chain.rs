@@ -14,6 +14,7 @@ use proto::temporal::api::history::v1::WorkflowExecutionStartedEventAttributes;
 use proto::temporal::api::workflow::v1::ResetPoints;
 use uuid::Uuid;
 
+use super::cron::hand_over;
 use super::open::Opening;
 use super::record::TakenUpdate;
 use super::step::Step;
@@ -62,7 +63,10 @@ pub(crate) fn next_cron(step: &mut Step<'_>) -> Option<Next> {
     let state = &step.state;
     let schedule = &state.core.start.attributes.cron_schedule;
     let start = state.execution_time();
-    let backoff = cron_backoff(schedule, start, step.time(), step.now.ahead)?;
+    let backoff = match state.core.cron.as_ref().map(|log| log.status.kept_due) {
+        Some(kept_due @ 1..) => Timestamp(kept_due).since(step.time()),
+        _ => cron_backoff(schedule, start, step.time(), step.now.ahead)?,
+    };
     // A run that would begin only after the end of the chain's execution timeout is not opened.
     let begins = step.time().after(backoff);
     if state.core.execution_deadline.is_some_and(|end| begins >= end) {
@@ -308,6 +312,7 @@ fn open_run(
         taken_updates: known.taken_updates,
         earlier_starts: start.earlier_starts.clone(),
         cron_start: known.cron_start,
+        cron: hand_over::to_successor(step, &attributes),
         watcher: start.watcher.clone(),
         attributes,
     };

@@ -4,8 +4,8 @@ use proto::temporal::api::enums::v1::WorkflowTaskFailedCause as Cause;
 use proto::temporal::api::history::v1::WorkflowExecutionTerminatedEventAttributes;
 
 use super::record::ChangeKind;
-use super::started_task;
 use super::step::Step;
+use super::{cron, started_task};
 use crate::machine::failure::SERVER_IDENTITY;
 use crate::values::ids::EventId;
 
@@ -53,6 +53,7 @@ impl Step<'_> {
 
     /// Terminates the run in the name of the server.
     pub(crate) fn force_terminate(&mut self, reason: &str) {
+        cron::break_chain(self, reason);
         fail_started_task_for_close(self);
         self.write(WorkflowExecutionTerminatedEventAttributes {
             reason: reason.to_owned(),

@@ -9,7 +9,7 @@ use crate::workflows::workflow::state::outbox::OutboxEntry;
 use crate::workflows::workflow::step::Step;
 use crate::workflows::workflow::transition::Transition;
 use crate::workflows::workflow::{
-    close, index_row, job, outbox, time_skipping, update, versioning,
+    close, cron, index_row, job, outbox, time_skipping, update, versioning,
 };
 
 impl Step<'_> {
@@ -38,6 +38,7 @@ impl Step<'_> {
         if self.was_open && self.state.is_open() {
             let before = self.saved.clone();
             versioning::follow_version(&mut self, &before);
+            cron::keep_up(&mut self);
             if self.event_count > 0 || !self.changes.is_empty() {
                 time_skipping::skip(&mut self);
             }

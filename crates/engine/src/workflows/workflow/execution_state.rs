@@ -5,7 +5,7 @@ use proto::temporal::api::history::v1::HistoryEvent;
 use super::outbox;
 use super::state::State;
 use crate::Namespace;
-use crate::machine::{Effect, Envelope, ExecutionState, Identity, IndexRow, Kind};
+use crate::machine::{AddressedMessage, Effect, ExecutionState, Identity, IndexRow, Kind};
 use crate::values::downtime::Downtime;
 use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
@@ -50,7 +50,7 @@ impl ExecutionState for State {
         super::ready(self, now)
     }
 
-    fn message(&self, seq: u64) -> Option<Envelope> {
+    fn message(&self, seq: u64) -> Option<AddressedMessage> {
         outbox::message(self, seq, self.outbox.get(&seq)?)
     }
 
@@ -135,7 +135,10 @@ fn weight(state: &State) -> usize {
     let sizes = &state.core.sizes;
     let left_out = usize::try_from(sizes.pending_inputs.min(sizes.left_out)).unwrap_or(0);
     let close = state.core.close.as_ref().map_or(0, |_| size_of::<HistoryEvent>());
+    let cron = state.core.cron.as_ref();
+    let cron_runs = cron.map_or(0, |log| log.runs.runs.len() * 128 + log.runs.errors.len() * 256);
     STATE_BYTES
+        + cron_runs
         + close
         + left_out
         + (pending + 1) * (PENDING_BYTES + event_bytes)

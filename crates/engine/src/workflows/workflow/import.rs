@@ -32,7 +32,7 @@ use crate::values::ids::{EventId, Now};
 use crate::values::rejection::Rejection;
 use crate::values::time::{Timestamp, duration};
 
-/// A record ends when it has so many bytes, because a page of history has whole records.
+/// A record ends when it has this many bytes, because a page of history has whole records.
 const RECORD_BYTES: usize = 256 << 10;
 
 /// A run on another server.

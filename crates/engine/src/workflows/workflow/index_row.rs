@@ -2,10 +2,13 @@
 //! transaction as the record that changed it.
 
 use proto::temporal::api::common::v1::{Payload, SearchAttributes};
-use proto::temporal::api::enums::v1::VersioningBehavior as Behavior;
+use proto::temporal::api::enums::v1::{
+    VersioningBehavior as Behavior, WorkflowExecutionStatus as Status,
+};
 use proto::temporal::api::workflow::v1::ResetPointInfo;
 
 use super::cause::Cause;
+use super::cron::listing::CronListing;
 use super::state::versioning::{Versioning, override_target};
 use super::state::{Core, State, worker_builds};
 use crate::Namespace;
@@ -13,6 +16,7 @@ use crate::machine::{IndexRow, typed_attributes};
 use crate::routing::deployment::Version;
 use crate::search::search_attributes::CRON;
 use crate::search::search_attributes::value::Value;
+use crate::values::recurring::Detail;
 use crate::values::spelling::camel;
 
 pub fn row(state: &State, namespace: &Namespace) -> IndexRow {
@@ -24,8 +28,11 @@ pub fn row(state: &State, namespace: &Namespace) -> IndexRow {
     let parent = start.parent_workflow_execution.as_ref();
     let own = || ((*state.workflow_id).to_owned(), state.run_id.to_string());
     let search_attributes = search_attributes(state);
-    let cron =
-        (!closed && !start.cron_schedule.is_empty()).then(|| (CRON.to_owned(), Value::Bool(true)));
+    let listing = CronListing::of(state, Detail::Listed);
+    let cron = (listing.is_some() || is_recurring_failure(state))
+        .then(|| (CRON.to_owned(), Value::Bool(listing.is_some())));
+    let mut memo = core.memo.encode_to_vec();
+    memo.extend(listing.map(|listing| listing.encode_to_vec()).unwrap_or_default());
     IndexRow {
         status: core.status as i32,
         workflow_type: core.start.workflow_type.clone(),
@@ -41,10 +48,23 @@ pub fn row(state: &State, namespace: &Namespace) -> IndexRow {
             .root_workflow_execution
             .as_ref()
             .map_or_else(own, |r| (r.workflow_id.clone(), r.run_id.clone())),
-        memo: core.memo.encode_to_vec().into(),
+        memo: memo.into(),
         search_attributes: search_attributes.encode_to_vec().into(),
         attributes: typed_attributes(&search_attributes, namespace).chain(cron).collect(),
     }
+}
+
+/// Whether the run has failed, and its schedule or the next run of its cron reports that.
+fn is_recurring_failure(state: &State) -> bool {
+    if !matches!(state.core.status, Status::Failed | Status::TimedOut) {
+        return false;
+    }
+    let (start, goes_on) = (&state.core.start, state.successor_run_id().is_some());
+    // A schedule only hears of the last attempt.
+    let policy = start.attributes.retry_policy.as_ref();
+    let is_endless = goes_on && policy.is_some_and(|policy| policy.maximum_attempts == 0);
+    let is_watched = start.watcher.as_ref().is_some_and(|watcher| !watcher.is_backfill);
+    state.has_cron() && goes_on || is_watched && !is_endless
 }
 
 /// A run's search attributes with those that the server derives (docs/reference/behaviour.md#search-attributes).

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use proto::steadfast::api::v1::ChangeRecurringWorkRequest;
 use proto::temporal::api::command::v1::Command;
 use proto::temporal::api::common::v1::{Link, Payloads, WorkerVersionStamp};
 use proto::temporal::api::update::v1::Request;
@@ -57,6 +58,7 @@ pub enum Input {
     UpdateWorkflowOptions(Box<UpdateWorkflowExecutionOptionsRequest>),
     PauseWorkflow(Box<PauseWorkflowExecutionRequest>),
     UnpauseWorkflow(Box<UnpauseWorkflowExecutionRequest>),
+    ChangeCron(Box<ChangeRecurringWorkRequest>),
     /// PauseActivity and PauseActivityExecution.
     PauseActivity(Box<PauseActivityRequest>),
     /// UnpauseActivity and UnpauseActivityExecution.

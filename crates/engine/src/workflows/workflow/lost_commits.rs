@@ -40,13 +40,14 @@ pub(super) fn needs_whole_history(state: &State) -> bool {
     was_refused || core.sticky.as_ref().is_some_and(|sticky| doubt(state, &sticky.queue).is_some())
 }
 
-/// Whether the sender of a completion can have a cache from before a loss. The small SDK forgets a run when its task ends.
+/// Whether the sender of a completion can have a cache from before a loss. The small SDK does not
+/// trust its cache when it gets a whole history.
 pub(super) fn may_remember(
     request: &RespondWorkflowTaskCompletedRequest,
     worker_started: Option<Timestamp>,
     lost_at: Timestamp,
 ) -> bool {
-    request.sdk_metadata.as_ref().is_none_or(|sdk| sdk.sdk_name != sdks::small::NAME)
+    !sdk_failures::small::is_named_in(request.sdk_metadata.as_ref())
         && worker_started.is_none_or(|started| started < lost_at.after(OVERLAP_MAX))
 }
 

@@ -13,6 +13,7 @@ pub(crate) mod chain;
 mod client;
 mod close;
 pub(crate) mod command;
+mod cron;
 mod describe;
 mod end;
 mod execution_state;
@@ -62,6 +63,7 @@ pub(crate) use cause::{Cause, helps_to_wait, task_problem};
 pub use client::reset::{ResetInput, ResetOutcome, reset};
 pub(crate) use client::reset::{called_endpoints, missing_inputs, taken_over, takes_signals};
 pub use client::start::{StartInput, StartOutcome, StartReply, start};
+pub use cron::listing::CronListing;
 pub use describe::describe;
 pub use index_row::row;
 pub use input::{Input, UpdateWorkflow};
@@ -122,6 +124,7 @@ pub fn handle(
         }
         Input::PauseWorkflow(request) => client::pause_workflow::pause(&mut step, *request),
         Input::UnpauseWorkflow(request) => client::unpause_workflow::unpause(&mut step, *request),
+        Input::ChangeCron(request) => client::change_cron::change(&mut step, *request),
         Input::PauseActivity(request) => client::pause_activity::pause(&mut step, *request),
         Input::UnpauseActivity(request) => client::unpause_activity::unpause(&mut step, *request),
         Input::ResetActivity(request) => client::reset_activity::reset(&mut step, *request),

@@ -11,7 +11,8 @@ use proto::temporal::api::history::v1::{HistoryEvent, WorkflowExecutionStartedEv
 use proto::temporal::api::sdk::v1::UserMetadata;
 use uuid::Uuid;
 
-use super::record::{ChangeKind, Created, TakenRequest, TakenUpdate};
+use super::cron;
+use super::record::{ChangeKind, Created, CronLog, TakenRequest, TakenUpdate};
 use super::state::State;
 use super::step::Step;
 use super::transition::NewRun;
@@ -35,6 +36,7 @@ pub(crate) struct Opening {
     pub(crate) taken_updates: Vec<TakenUpdate>,
     pub(crate) earlier_starts: Vec<EarlierStart>,
     pub(crate) cron_start: Option<Box<WorkflowExecutionStartedEventAttributes>>,
+    pub(crate) cron: Option<Box<CronLog>>,
     pub(crate) watcher: Option<Watcher>,
 }
 
@@ -58,6 +60,7 @@ pub(crate) fn open<T>(
         taken_updates: opening.taken_updates,
         earlier_starts: opening.earlier_starts,
         cron_start: opening.cron_start,
+        cron: opening.cron,
         reset: None,
         watcher: opening.watcher,
     };
@@ -75,6 +78,7 @@ pub(crate) fn open<T>(
     let mut step = Step::begin(&mut state, now, env);
     step.change(ChangeKind::Created(created));
     step.adopt_first_event(&event);
+    cron::pause::hold(&mut step);
     let value = then(&mut step);
     let (record, effects) = step.into_new_run_parts();
     (NewRun { state, copied: Vec::new(), record, effects }, value)

@@ -9,7 +9,7 @@ use prost::Message;
 pub use crate::values::formats::workflow::change::Kind as ChangeKind;
 pub use crate::values::formats::workflow::{
     ActivityHeartbeat, ActivityOptionsUpdated, ActivityPaused, ActivityReset, ActivityRetried,
-    ActivityStarted, ActivityUnpaused, Change, Created, LateChildStarted, LeftOut, Record,
+    ActivityStarted, ActivityUnpaused, Change, Created, CronLog, LateChildStarted, LeftOut, Record,
     ResetFrom, Sticky, Stored, TakenRequest, TakenUpdate, UpdateRefused, VersionTransition,
     WorkflowTaskAttempt,
 };
@@ -21,7 +21,7 @@ impl Record {
 }
 
 impl Stored {
-    /// The whole events have so many bytes more than the lean ones.
+    /// The whole events have this many bytes more than the lean ones.
     pub(crate) fn left_out_size(&self) -> i64 {
         self.left_out.iter().map(|input| input.size).sum()
     }

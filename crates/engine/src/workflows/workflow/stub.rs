@@ -70,6 +70,7 @@ pub(crate) fn encode(state: &State) -> Option<Bytes> {
         opened_by_reset: start.reset.as_ref().map(|reset| encode_id(&reset.request_id)),
         ahead: i64::try_from(state.ahead().as_nanos()).ok()?,
         last_event_time: (core.last_event_time != close_time).then_some(core.last_event_time.0),
+        cron: core.cron.as_deref().filter(|_| state.successor_run_id().is_none()).cloned(),
     };
     Some(stub.encode_to_vec().into())
 }
@@ -96,6 +97,7 @@ impl Stub {
         let core = &mut state.core;
         core.status = WorkflowExecutionStatus::try_from(self.status).ok()?;
         core.close = Some(Arc::new(self.close_event()?));
+        core.cron = self.cron.map(Arc::new);
         core.seq = self.seq;
         core.next_event_id = self.next_event_id;
         core.last_event_time = Timestamp(self.last_event_time.unwrap_or(self.close_time));

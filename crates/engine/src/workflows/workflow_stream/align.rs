@@ -14,7 +14,7 @@ const CANDIDATES_MAX: usize = 16;
 /// The batches that have not been found in the library's log yet.
 pub(super) struct Unplaced<'a> {
     pub(super) batches: Vec<&'a [Digest]>,
-    /// So many were durable before the worker was asked. If the answer lacks one of them, the library has dropped or truncated it.
+    /// This many were durable before the worker was asked. If the answer lacks one of them, the library has dropped or truncated it.
     pub(super) certain: usize,
 }
 
@@ -46,7 +46,7 @@ pub(super) fn forward(
 /// What a truncation has taken of the batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Cut {
-    /// So many batches are gone, the last one perhaps in part.
+    /// This many batches are gone, the last one perhaps in part.
     pub(super) batches: usize,
     /// The items that the last one still has. The stretch begins with them.
     pub(super) remainder: usize,
@@ -54,7 +54,7 @@ pub(super) struct Cut {
     pub(super) items: u64,
 }
 
-/// For a stretch that begins behind a gap of so many items. The search begins at its end, which is known best.
+/// For a stretch that begins behind a gap of this many items. The search begins at its end, which is known best.
 pub(super) fn cut(stretch: &[Digest], unplaced: &Unplaced<'_>, gap: u64) -> Cut {
     let Unplaced { batches, certain } = unplaced;
     let ends = certain.saturating_sub(CANDIDATES_MAX)..=batches.len().min(certain + CANDIDATES_MAX);

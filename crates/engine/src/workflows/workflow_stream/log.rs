@@ -44,7 +44,7 @@ pub(super) struct Own {
     pub(super) number: u64,
     /// The library's offset.
     pub(super) offset: u64,
-    /// So many items of signals come before it.
+    /// This many items of signals come before it.
     pub(super) after: usize,
     pub(super) digest: Digest,
 }
@@ -115,7 +115,7 @@ pub struct Log {
     pub(super) library: Library,
     /// The library's log is aligned up to this offset.
     aligned_to: u64,
-    /// So many items before that offset are of signals, and so many batches have been found or passed.
+    /// This many items before that offset are of signals, and this many batches have been found or passed.
     matched: u64,
     placed: usize,
     /// The pages of an answer that has more, and the offset of the first item.

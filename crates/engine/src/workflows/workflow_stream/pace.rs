@@ -17,13 +17,13 @@ use crate::values::retry::doubled;
 const HOLD: Duration = Duration::from_millis(500);
 /// The same for a follower's first answer, for which a worker may have to replay: of an open run, and of a closed one.
 const FIRST_HOLD: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
-/// So many answers without own items cause no pause: before the first own item, and after one.
+/// This many answers without own items cause no pause: before the first own item, and after one.
 const FREE: (u32, u32) = (3, 8);
 /// The first and the longest pause between two questions.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(5));
 /// The same if only tasks have run that seldom publish.
 const LAZY_PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(16));
-/// Each poll of a run waits so much longer than the one before, so that a thousand last for more than an hour.
+/// Each poll of a run waits this much longer than the one before, so that a thousand last for more than an hour.
 const POLL_PAUSE_STEP: Duration = Duration::from_millis(10);
 
 /// How likely it is that there are new own items.

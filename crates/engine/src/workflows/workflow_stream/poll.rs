@@ -14,11 +14,11 @@ const ID_PREFIX: &str = "steadfast-poll-";
 /// The update's id has all fields. So a poll that is sent again is the same update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Poll {
-    /// So many polls have ended before it.
+    /// This many polls have ended before it.
     pub(super) number: u32,
     /// The library's offset. 0 asks for all that it still has.
     pub(super) from: u64,
-    /// The worker has surely had so many items of signals.
+    /// The worker has surely had this many items of signals.
     pub(super) signaled: u64,
 }
 

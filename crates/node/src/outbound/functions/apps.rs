@@ -4,7 +4,6 @@ use std::borrow::Borrow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base::error::WireError;
 use engine::events::functions::{
     Catalog, Function, LimitRule, Rule, SETTINGS_BYTES_MAX, read_functions,
 };
@@ -13,6 +12,7 @@ use engine::values::time::Timestamp;
 use prost::Message as _;
 use proto::steadfast::api::v1 as api;
 use proto::steadfast::api::v1::{App, EventRule};
+use rpc::error::WireError;
 use store::StoreError;
 use uuid::Uuid;
 

@@ -33,7 +33,7 @@ use self::connect::{Replies, Workers};
 pub use self::drain::DRAIN_TIMEOUT;
 pub(crate) use self::drain::Drain;
 use self::outages::Outages;
-pub use self::over_http::{Registration, may_have_credentials, sync};
+pub use self::over_http::{Registration, RegistrationError, may_have_credentials, sync};
 use self::realtime::Realtime;
 pub use self::signature::without_key_prefix;
 use crate::registry::Registries;

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
 const PAUSE: Duration = Duration::from_secs(1);
-/// If no call has tried for so long, none waits any more.
+/// If no call has tried for this long, none waits any more.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 
 /// What cannot be reached: a namespace, the name of an app, and the id of a function. That id is empty, except with Connect: there,

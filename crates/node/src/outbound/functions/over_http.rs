@@ -143,7 +143,8 @@ async fn send(
     if let Some(key) = key.filter(|_| !is_signed).cloned() {
         let body = body.clone();
         let header = offload::JSON.run(body.len(), move || signature::sign(&key, &body)).await;
-        request = request.header(signature::HEADER, header.map_err(SendError::Broken)?);
+        let unsigned = |error| SendError::Broken(format!("the call cannot be signed: {error}"));
+        request = request.header(signature::HEADER, header.map_err(unsigned)?);
     }
     let request = request.body(body).map_err(|error| SendError::Broken(error.to_string()))?;
     let (last, response) = redirects::fetch(web, request, redirects::of_app, RESPONSE_MAX).await?;
@@ -243,12 +244,28 @@ pub struct Registration {
     functions: Box<RawValue>,
 }
 
+/// Why an app is not registered.
+#[derive(Debug, thiserror::Error)]
+pub enum RegistrationError {
+    #[error("the registration cannot be read: {0}")]
+    Unreadable(serde_json::Error),
+    #[error("the app has not answered in time")]
+    TimedOut,
+    #[error("the app cannot be reached: {0}")]
+    Unreachable(SendError),
+    #[error("the app's answer is not signed with a signing key of the namespace")]
+    NotSigned,
+    #[error("the app has answered {summary}")]
+    Refused { summary: String },
+    #[error("the answer ({status}) is not from an SDK")]
+    NotOfSdk { status: u16 },
+}
+
 impl Registration {
     /// # Errors
-    /// In words.
-    pub fn read(json: &[u8], signing_key: String) -> Result<App, String> {
-        let it: Self = serde_json::from_slice(json)
-            .map_err(|error| format!("the registration cannot be read: {error}"))?;
+    /// The JSON is no registration.
+    pub fn read(json: &[u8], signing_key: String) -> Result<App, RegistrationError> {
+        let it: Self = serde_json::from_slice(json).map_err(RegistrationError::Unreadable)?;
         let sdk = it.sdk.or_else(|| Some(format!("{}:v{}", it.sdk_language?, it.sdk_version?)));
         Ok(App {
             name: it.app_id,
@@ -266,15 +283,15 @@ impl Registration {
 /// has it. Otherwise the app has registered by a request of its own.
 ///
 /// # Errors
-/// In words.
+/// The app cannot be reached, or its last answer is a refusal.
 pub async fn sync(
     web: &WebClient,
     url: &str,
     keys: Vec<(String, Secret)>,
     needs_signature: bool,
-) -> Result<Option<App>, String> {
+) -> Result<Option<App>, RegistrationError> {
     let body = Bytes::from(serde_json::json!({ "url": url }).to_string());
-    let mut refusal = String::new();
+    let mut refusal = RegistrationError::NotSigned;
     for key in keys.iter().map(Some).chain([None]) {
         let request = Request::builder().method(Method::PUT).header(SYNC_KIND, "in_band");
         let sent = timeout(
@@ -283,16 +300,15 @@ pub async fn sync(
         )
         .await;
         let arrived = sent
-            .map_err(|_| "the app has not answered in time")?
-            .map_err(|error| format!("the app cannot be reached: {error}"))?;
+            .map_err(|_| RegistrationError::TimedOut)?
+            .map_err(RegistrationError::Unreachable)?;
         if arrived.status == 200 && arrived.header(SYNC_KIND) == "in_band" {
             let signed_with = key
                 .filter(|(_, secret)| arrived.is_signed_with(secret))
                 .map(|(name, _)| name.clone());
             // Otherwise anybody on the way to the app could switch signatures off.
             if signed_with.is_none() && needs_signature {
-                refusal =
-                    "the app's answer is not signed with a signing key of the namespace".to_owned();
+                refusal = RegistrationError::NotSigned;
                 continue;
             }
             return Registration::read(&arrived.body, signed_with.unwrap_or_default()).map(Some);
@@ -303,9 +319,9 @@ pub async fn sync(
         // The text of another server may be secret.
         let is_of_sdk = arrived.headers.keys().any(|name| name.starts_with("x-inngest-"));
         refusal = if is_of_sdk {
-            format!("the app has answered {}", arrived.summary())
+            RegistrationError::Refused { summary: arrived.summary() }
         } else {
-            format!("the answer ({}) is not from an SDK", arrived.status)
+            RegistrationError::NotOfSdk { status: arrived.status }
         };
         if arrived.status != 401 {
             break;

@@ -10,7 +10,7 @@ use engine::events::functions::json::quoted;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use uuid::Uuid;
 
-/// A subscriber is disconnected when so many bytes wait for it.
+/// A subscriber is disconnected when this many bytes wait for it.
 const BACKLOG_MAX: usize = 8 << 20;
 /// The most bytes that wait for all subscribers of a namespace. Beyond that, only small messages pass, and only to those who are not behind.
 const NAMESPACE_BACKLOG_MAX: usize = 64 << 20;

@@ -25,7 +25,7 @@ pub(super) async fn fetch(
 ) -> Result<(Request<Bytes>, Response<Bytes>), SendError> {
     let mut may_have_run = false;
     for _ in 0..=REDIRECTS_MAX {
-        let (mut head, body) = match web.try_fetch(request.clone().map(Full::new), size_max).await {
+        let (mut head, body) = match web.fetch(request.clone().map(Full::new), size_max).await {
             Err(SendError::NotSent(why)) if may_have_run => return Err(SendError::Broken(why)),
             response => response?.into_parts(),
         };

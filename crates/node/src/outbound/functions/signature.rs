@@ -15,7 +15,7 @@ pub fn without_key_prefix(key: &str) -> &str {
     key.strip_prefix("signkey-").and_then(|rest| rest.split_once('-')).map_or(key, |(_, key)| key)
 }
 
-use base::clock::wall_time;
+use clock::wall_time;
 
 pub(super) const HEADER: &str = "x-inngest-signature";
 /// The most bytes of JSON that become one tree.
@@ -36,11 +36,10 @@ fn mac(key: &Secret, body: &[u8], time: &str) -> String {
 /// The header for a request. The app parses the body and checks its canonical form (RFC 8785), so the body itself need not have that form.
 ///
 /// # Errors
-/// In words, if the body has no such form.
-pub(super) fn sign(key: &Secret, json: &[u8]) -> Result<String, String> {
+/// The body has no such form.
+pub(super) fn sign(key: &Secret, json: &[u8]) -> serde_json::Result<String> {
     let mut canonical = Vec::with_capacity(json.len());
-    let written = write_canonical(json, DEPTH_MAX, &mut canonical);
-    written.map_err(|error| format!("the call cannot be signed: {error}"))?;
+    write_canonical(json, DEPTH_MAX, &mut canonical)?;
     Ok(of_text(key, &canonical))
 }
 

@@ -20,7 +20,7 @@ use http::request::Builder;
 use http::{HeaderMap, Method, StatusCode};
 use http_body::Body;
 use http_body_util::{BodyExt as _, Full, Limited};
-use net::web_client::{WebClient, reset_framing};
+use net::web_client::{SendError, WebClient, reset_framing};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use proto::temporal::api::common::v1::link::Variant as LinkVariant;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
@@ -122,7 +122,7 @@ impl HttpClient {
             Err(error) => return call_failed(&error.to_string()),
         };
         match self.send(caller.id, built, timeout, large).await {
-            Err(cause) => call_failed(&cause),
+            Err(cause) => call_failed(&cause.to_string()),
             Ok(answered) if start => answered.to_start(),
             Ok(answered) => answered.to_cancel(),
         }
@@ -197,9 +197,10 @@ impl HttpClient {
                 };
                 CallbackAnswer::Refused { failure: Box::new(failure), retryable }
             }
-            Err(cause) => {
-                CallbackAnswer::Refused { failure: Box::new(call_failure(&cause)), retryable: true }
-            }
+            Err(cause) => CallbackAnswer::Refused {
+                failure: Box::new(call_failure(&cause.to_string())),
+                retryable: true,
+            },
         }
     }
 
@@ -209,10 +210,10 @@ impl HttpClient {
         mut request: http::Request<Full<Bytes>>,
         timeout: Duration,
         large: &mut LargePermit,
-    ) -> Result<Answered, String> {
+    ) -> Result<Answered, NoAnswer> {
         reset_framing(&mut request);
         let end = Instant::now() + timeout;
-        let response = timeout_at(end, self.web.send(request)).await.map_err(timed_out)??;
+        let response = timeout_at(end, self.web.send(request)).await??;
         let (parts, body) = response.into_parts();
         Ok(Answered {
             status: parts.status,
@@ -229,14 +230,14 @@ impl HttpClient {
         body: B,
         mut end: Instant,
         large: &mut LargePermit,
-    ) -> Result<Bytes, String>
+    ) -> Result<Bytes, NoAnswer>
     where
         B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>>,
     {
         let mut body = pin!(Limited::new(body, BODY_MAX));
         let mut read = BytesMut::new();
-        while let Some(frame) = timeout_at(end, body.frame()).await.map_err(timed_out)? {
-            let frame = frame.map_err(|error| error.to_string())?;
+        while let Some(frame) = timeout_at(end, body.frame()).await? {
+            let frame = frame.map_err(NoAnswer::Body)?;
             let data = frame.into_data().unwrap_or_default();
             if large.is_none() && read.len() + data.len() > SMALL_MAX {
                 let came = Instant::now();
@@ -447,8 +448,16 @@ pub(super) fn call_failure(message: &str) -> Failure {
     }
 }
 
-fn timed_out(_: Elapsed) -> String {
-    "request timed out".to_owned()
+/// Why a request has no complete answer.
+#[derive(Debug, thiserror::Error)]
+enum NoAnswer {
+    #[error("request timed out")]
+    TimedOut(#[from] Elapsed),
+    #[error(transparent)]
+    Send(#[from] SendError),
+    /// The body broke off, or is too large.
+    #[error(transparent)]
+    Body(Box<dyn Error + Send + Sync>),
 }
 
 #[cfg(test)]
@@ -476,6 +485,6 @@ mod tests {
         let read = client.read(namespace, body, end, &mut permit);
         let (read, ()) = join(read, free).await;
         assert!(permit.is_some());
-        assert_eq!(read.map(|body| body.len()), Ok(SMALL_MAX + 1));
+        assert_eq!(read.unwrap().len(), SMALL_MAX + 1);
     }
 }

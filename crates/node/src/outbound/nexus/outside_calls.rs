@@ -110,10 +110,10 @@ impl OutsideCalls {
             let run_id = Some(key.run_id);
             let execution = Arc::clone(&key.id);
             let shards = &self.executions.shards;
-            let look = shards.read_outline(&namespace, kind, execution, run_id, move |state| {
+            let read = shards.read_outline(&namespace, kind, execution, run_id, move |state| {
                 state.awaits_nexus_answer(id)
             });
-            matches!(look.await, Ok(true))
+            matches!(read.await, Ok(true))
         };
         let came = Instant::now();
         let Some(_permits) = self.permits(&destination, is_wanted).await else {

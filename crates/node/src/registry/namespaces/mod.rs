@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::error::WireError;
 use engine::Namespace;
 use engine::search::search_attributes;
 use engine::values::time::Timestamp;
@@ -19,6 +18,7 @@ use prost::Message;
 use proto::temporal::api::enums::v1::NamespaceState;
 use proto::temporal::api::errordetails::v1::NamespaceAlreadyExistsFailure;
 use proto::temporal::api::namespace::v1::BadBinaryInfo;
+use rpc::error::WireError;
 use store::{Store, StoreError};
 use telemetry::call_context::CallContext;
 use tokio::sync::{Notify, watch};

@@ -15,7 +15,7 @@ use node::visibility::RECENT_FOR;
 use serde::{Deserialize, Serialize};
 
 use self::known_failures::KnownFailures;
-use super::alert::{Alert, Nanoseconds, Severity};
+use super::alert::{Alert, FAILING, Nanoseconds, Severity};
 use super::conditions;
 
 /// How many causes of one namespace and reason have an alert of their own. One more alert stands for the rest.
@@ -37,7 +37,7 @@ const BURST: u32 = 3;
 
 /// The times that the operator sets.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Timing {
+pub struct Timing {
     /// How long a cause must last until its alert fires, and how long it must be gone until the alert is resolved.
     pub after: Duration,
     /// When receivers are reminded of alerts that still fire.
@@ -56,7 +56,9 @@ impl Timing {
     }
 
     fn fires_after(self, alert: &Alert) -> Duration {
-        if alert.severity == Severity::Critical { self.after / 4 } else { self.after }
+        // The next success would otherwise hide each failure of work that runs every minute.
+        let is_quick = alert.severity == Severity::Critical || alert.reason == FAILING;
+        if is_quick { self.after / 4 } else { self.after }
     }
 }
 
@@ -150,6 +152,7 @@ impl Tracker {
         let mut must_store = self.known_failures.keep_new(&mut found, now);
         let mut present = BTreeSet::new();
         found.retain(|alert| present.insert(alert.id.clone()));
+        present.extend(self.inherited_and_unsettled(&found, now));
         let (own, folded) = self.fold(found);
         let more = folded.values().filter_map(|alerts| {
             conditions::more(alerts, alerts.first().is_some_and(&was_searched))
@@ -170,7 +173,7 @@ impl Tracker {
         must_store | self.forget(&present, now)
     }
 
-    /// An alert that an earlier version has opened keeps its id, although its error has another form today.
+    /// An alert that an earlier version has opened keeps its id, although its cause would get another one today.
     fn keep_ids(&self, found: &mut [Alert]) {
         let known =
             self.causes.values().filter_map(|it| Some((conditions::later_id(&it.alert)?, it)));
@@ -183,6 +186,24 @@ impl Tracker {
                 alert.id.clone_from(&cause.alert.id);
             }
         }
+    }
+
+    /// Earlier versions reported the runs of recurring work as new errors, and a schedule as soon as its run was stuck. No search finds
+    /// these causes today. So such an alert stays while its namespace has one that may be about the same runs.
+    fn inherited_and_unsettled(&self, found: &[Alert], now: Timestamp) -> Vec<String> {
+        let is_unsettled = |cause: &&Cause| {
+            let mut others = found.iter().filter(|new| new.namespace == cause.alert.namespace);
+            match cause.alert.is_recurring() {
+                // After a day, even a nightly schedule is overdue if its run is still stuck.
+                true => {
+                    now.since(cause.changed) < RECENT_FOR && others.any(|new| !new.is_failure())
+                }
+                false => cause.alert.is_failure() && others.any(Alert::is_recurring),
+            }
+        };
+        let inherited =
+            self.causes.values().filter(|it| it.state == State::Firing && it.alert.is_inherited);
+        inherited.filter(is_unsettled).map(|cause| cause.alert.id.clone()).collect()
     }
 
     /// Separates the causes that get an alert of their own from those for which there is no room.
@@ -284,9 +305,18 @@ impl Tracker {
         if cause.is_open() && !alert.detail_has_time {
             alert.since = alert.since.min(cause.alert.since);
         }
+        let is_firing = cause.state == State::Firing;
+        alert.is_inherited = is_firing && cause.alert.is_inherited && alert.is_failure();
+        // Overdue work now fails, or more work has joined the alert for a flood.
+        let is_worse = alert.is_recurring()
+            && (alert.severity < cause.alert.severity || alert.count > cause.alert.count);
         cause.alert = alert;
-        if cause.state == State::Firing {
-            return false;
+        if is_firing {
+            if is_worse {
+                self.change += 1;
+                cause.enter(State::Firing, self.change, now);
+            }
+            return is_worse;
         }
         cause.lasted += passed;
         if cause.lasted >= timing.fires_after(&cause.alert) {
@@ -356,7 +386,7 @@ impl Tracker {
 type Topic = (String, String);
 
 fn topic(alert: &Alert) -> Option<Topic> {
-    Some((alert.namespace.clone()?, alert.reason.clone()))
+    Some((alert.namespace.clone()?, alert.lasting_reason().to_owned()))
 }
 
 impl Cause {

@@ -1,4 +1,5 @@
 use api::ProblemKind;
+use proto::steadfast::api::v1::{Level, Problem, Reason, RecurringKey, RecurringKind};
 
 use super::*;
 use crate::alerts::alert::Source;
@@ -75,6 +76,52 @@ fn an_alert_fires_when_its_cause_has_lasted_is_repeated_rarely_and_is_resolved()
     assert_eq!(counts(world.pass(1, &[])), NONE);
     assert_eq!(counts(world.pass(25 * 60, &[])), [[0, 0, 1]]);
     assert!(world.tracker.causes.is_empty());
+}
+
+fn schedules(count: usize, reason: Reason) -> Vec<Alert> {
+    let level = if reason == Reason::ScheduleActionFails { Level::Error } else { Level::Warning };
+    let alert = |number: usize| {
+        let recurring = Some(RecurringKey::new(RecurringKind::Schedule, &number.to_string()));
+        let problem = Problem {
+            level: level.into(),
+            reason: reason.into(),
+            count: 1,
+            recurring,
+            ..Problem::default()
+        };
+        conditions::of_problem(
+            "default",
+            &problem,
+            Source::Store(ProblemKind::Schedules),
+            Timestamp(0),
+        )
+    };
+    (0..count).map(alert).collect()
+}
+
+#[test]
+fn recurring_work_that_gets_worse_fires_again_and_resolves_nothing() {
+    let mut world = World::new();
+    assert_eq!(counts(world.pass(9, &schedules(30, Reason::ScheduleMissedRuns))), [[21, 0, 0]]);
+    assert_eq!(counts(world.pass(9, &schedules(30, Reason::ScheduleActionFails))), [[21, 0, 0]]);
+    assert_eq!(counts(world.pass(9, &schedules(31, Reason::ScheduleActionFails))), [[1, 0, 0]]);
+    world.server_can_look = false;
+    assert_eq!(counts(world.pass(25 * 60, &[])), [[0, 21, 0], [0, 21, 0]]);
+    world.server_can_look = true;
+    assert_eq!(counts(world.pass(9, &[])), [[0, 0, 21]]);
+    assert_eq!(counts(world.pass(1, &schedules(1, Reason::ScheduleActionFails))), [[1, 0, 0]]);
+}
+
+#[test]
+fn an_upgrade_resolves_no_alert_about_recurring_work() {
+    let (mut world, today) = (World::new(), schedules(1, Reason::ScheduleMissedRuns));
+    let earlier = [Alert { id: "earlier".to_owned(), ..today[0].clone() }, failure("of its run")];
+    assert_eq!(counts(world.pass(9, &earlier)), [[2, 0, 0]]);
+    let note =
+        serde_json::to_string(&world.tracker).unwrap().replace(r#","is_inherited":false"#, "");
+    world.tracker = serde_json::from_str(&note).unwrap();
+    assert_eq!(counts(world.pass(60, &today)), NONE);
+    assert_eq!(counts(world.pass(9, &[])), [[0, 0, 2]]);
 }
 
 #[test]

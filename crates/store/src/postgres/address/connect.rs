@@ -20,11 +20,10 @@ impl PostgresAddress {
         let mut host = self.hosts[index].clone();
         let (tls, passwords) = (Arc::clone(&self.tls), Arc::clone(&self.passwords));
         let read = tokio::task::spawn_blocking(move || {
-            let pgpass = passwords.apply(&mut host)?;
-            Ok((tls.connector()?, host, pgpass))
+            let pgpass = passwords.apply(&mut host).map_err(other)?;
+            Ok::<_, Failure>((tls.connector().map_err(other)?, host, pgpass))
         });
-        let read = read.await.unwrap_or_else(|error| Err(error.to_string()));
-        let (tls, mut host, pgpass) = read.map_err(Failure::Other)?;
+        let (tls, mut host, pgpass) = read.await.map_err(other)??;
         let error = match to_best_address(&host, &tls).await {
             Ok(connected) => return Ok(connected),
             Err(error) => error,
@@ -64,6 +63,10 @@ impl PostgresAddress {
         lines.extend(self.warnings.iter().cloned());
         Failure::Other(lines.join("; "))
     }
+}
+
+fn other(error: impl ToString) -> Failure {
+    Failure::Other(error.to_string())
 }
 
 /// Whether `pg_hba.conf` has refused the connection, as it does with TLS if it has only `hostnossl`.

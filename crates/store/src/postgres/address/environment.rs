@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use super::error::AddressError;
 use super::hosts::{PORT, system_user};
 use super::parameters::{Given, Parameters, VARIABLES, known};
 
@@ -19,17 +20,23 @@ const SYSTEM_FOLDER: &str = "/etc/postgresql-common";
 /// would make a second cluster on an empty database.
 const OF_THE_URL: [&str; 5] = ["hostaddr", "port", "dbname", "user", "options"];
 
-pub(super) fn complete(given: &mut Parameters, variables: Variables<'_>) -> Result<(), String> {
+pub(super) fn complete(
+    given: &mut Parameters,
+    variables: Variables<'_>,
+) -> Result<(), AddressError> {
     let variables = &|name: &str| variables(name).filter(|value| !value.is_empty());
     let is_complete =
         given.is_url && given.text("host").is_some() && given.text("service").is_none();
     let mut inherited = from_variables(variables);
     if let Some(name) = given.text("service").or_else(|| variables("PGSERVICE")) {
         let files = service_files(given, variables);
-        match files.iter().find_map(|file| service(file, &name).transpose()).transpose()? {
+        let found = files.iter().find_map(|file| service(file, &name).transpose());
+        match found.transpose()? {
             Some(values) => inherited.extend(values),
-            None if is_complete => given.warn(format!("PGSERVICE: {}", no_service(&files))),
-            None => return Err(no_service(&files)),
+            None if is_complete => {
+                given.warn(format!("PGSERVICE: {}", AddressError::NoService(files)))
+            }
+            None => return Err(AddressError::NoService(files)),
         }
     }
     inherited.retain(|name, _| !given.values.contains_key(name));
@@ -76,16 +83,13 @@ fn service_files(given: &Parameters, variables: Variables<'_>) -> Vec<PathBuf> {
     own.into_iter().chain([Path::new(&folder).join("pg_service.conf")]).collect()
 }
 
-fn no_service(files: &[PathBuf]) -> String {
-    let files: Vec<_> = files.iter().map(|file| file.display().to_string()).collect();
-    format!("the service is not in {}; define it there, or set PGSERVICEFILE", files.join(" or "))
-}
-
 /// The parameters in the section `[name]` of a file, if it has one.
-fn service(file: &Path, name: &str) -> Result<Option<Values>, String> {
+fn service(file: &Path, name: &str) -> Result<Option<Values>, AddressError> {
     let text = match std::fs::read(file) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        read => read.map_err(|error| format!("the service file {}: {error}", file.display()))?,
+        read => {
+            read.map_err(|cause| AddressError::UnreadableServiceFile { file: file.into(), cause })?
+        }
     };
     let text = String::from_utf8_lossy(&text).replace("\r\n", "\n").replace('\r', "\n");
     let heading = format!("[{name}]");
@@ -97,12 +101,8 @@ fn service(file: &Path, name: &str) -> Result<Option<Values>, String> {
     let mut values = Values::new();
     for (line, number) in section.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
         let pair = line.split_once('=').and_then(|(key, value)| Some((known(key)?, value)));
-        let (key, value) = pair.filter(|(key, _)| *key != "service").ok_or_else(|| {
-            format!(
-                "{}:{number}: write a known parameter as key=value, without spaces",
-                file.display()
-            )
-        })?;
+        let malformed = || AddressError::MalformedService { file: file.into(), line: number };
+        let (key, value) = pair.filter(|(key, _)| *key != "service").ok_or_else(malformed)?;
         values.entry(key).or_insert(inherited(value, format!("{key} of the service {name}")));
     }
     Ok(Some(values))

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio_postgres::Config;
 use tokio_postgres::config::{ChannelBinding, Host, LoadBalanceHosts};
 
+use super::error::AddressError;
 use super::parameters::Parameters;
 
 pub(super) const PORT: u16 = 5432;
@@ -15,13 +16,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// Where the packages of Linux, and other builds of PostgreSQL, have their Unix socket.
 pub(super) const SOCKET_FOLDERS: [&str; 3] = ["/var/run/postgresql", "/run/postgresql", "/tmp"];
 
-const NO_HOST: &str = "no host is named, and no database has its socket in /var/run/postgresql \
-    or /tmp; name the host in the URL, or in PGHOST";
-const SEPARATE: &str = "a password or a URL is inside of another parameter; separate parameters \
-    with & after the ? of a URL, and with spaces in key=value pairs";
-
 /// There is at least one.
-pub(super) fn configs(given: &Parameters) -> Result<Vec<Config>, String> {
+pub(super) fn configs(given: &Parameters) -> Result<Vec<Config>, AddressError> {
     check_printed(given)?;
     let lists =
         ["host", "hostaddr", "port"].map(|name| (name, given.text(name).unwrap_or_default()));
@@ -29,10 +25,7 @@ pub(super) fn configs(given: &Parameters) -> Result<Vec<Config>, String> {
     if let Some((name, _)) =
         lists.iter().find(|(_, list)| ![1, count].contains(&list.split(',').count()))
     {
-        return Err(format!(
-            "{} needs one value, or one for each of {count} hosts",
-            given.origin(name)
-        ));
+        return Err(AddressError::ListLength { origin: given.origin(name).into(), hosts: count });
     }
     let common = common(given)?;
     let config = |index| {
@@ -43,12 +36,12 @@ pub(super) fn configs(given: &Parameters) -> Result<Vec<Config>, String> {
 }
 
 /// Messages name the database and the files.
-fn check_printed(given: &Parameters) -> Result<(), String> {
+fn check_printed(given: &Parameters) -> Result<(), AddressError> {
     let files = ["passfile", "password_file", "sslcert", "sslcrl", "sslkey", "sslrootcert"];
     for name in ["host", "user", "dbname"].into_iter().chain(files) {
         let text = given.text(name).unwrap_or_default().to_lowercase();
         if text.contains("password=") || (text.contains("://") && !files.contains(&name)) {
-            return Err(format!("{}: {SEPARATE}", given.origin(name)));
+            return Err(AddressError::NestedParameter { origin: given.origin(name).into() });
         }
     }
     Ok(())
@@ -58,8 +51,8 @@ fn with_host(
     mut config: Config,
     given: &Parameters,
     [name, address, port]: [&str; 3],
-) -> Result<Config, String> {
-    let wrong = |name, words| format!("{} {words}", given.origin(name));
+) -> Result<Config, AddressError> {
+    let wrong = |name, rule| AddressError::InvalidValue { origin: given.origin(name).into(), rule };
     let port =
         if port.is_empty() { Some(PORT) } else { port.parse().ok().filter(|port| *port > 0) };
     let port = port.ok_or_else(|| wrong("port", "is a number from 1 to 65535"))?;
@@ -75,7 +68,9 @@ fn with_host(
                 "is an abstract socket; name the folder of a socket instead",
             ));
         }
-        "" if address.is_empty() => SOCKET_FOLDERS.into_iter().find(has_socket).ok_or(NO_HOST)?,
+        "" if address.is_empty() => {
+            SOCKET_FOLDERS.into_iter().find(has_socket).ok_or(AddressError::NoHost)?
+        }
         // TLS needs a name.
         "" => address,
         name if name.contains(['@', ';', '=']) || name.matches(':').count() == 1 => {
@@ -91,7 +86,7 @@ fn with_host(
 }
 
 /// What all hosts share.
-fn common(given: &Parameters) -> Result<Config, String> {
+fn common(given: &Parameters) -> Result<Config, AddressError> {
     let mut config = Config::new();
     if let Some(user) = given.text("user") {
         config.user(user);
@@ -121,9 +116,9 @@ fn common(given: &Parameters) -> Result<Config, String> {
     Ok(config)
 }
 
-fn set_timeouts(config: &mut Config, given: &Parameters) -> Result<(), String> {
+fn set_timeouts(config: &mut Config, given: &Parameters) -> Result<(), AddressError> {
     // Zero and less ask for the default.
-    let positive = |name| -> Result<Option<u64>, String> {
+    let positive = |name| -> Result<Option<u64>, AddressError> {
         Ok(given.number::<i64>(name)?.filter(|number| *number > 0).map(i64::unsigned_abs))
     };
     config

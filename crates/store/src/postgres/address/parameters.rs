@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use super::error::AddressError;
+
 /// The parameters of `libpq`, up to PostgreSQL 18, that have a variable.
 pub(super) const VARIABLES: &[(&str, &str)] = &[
     ("application_name", "PGAPPNAME"),
@@ -91,7 +93,6 @@ pub(super) struct Given {
     pub(super) is_inherited: bool,
 }
 
-/// No error repeats a value: after a mistake in the syntax, any of them may be a part of the password.
 #[derive(Default)]
 pub(super) struct Parameters {
     pub(super) values: BTreeMap<&'static str, Given>,
@@ -135,21 +136,22 @@ impl Parameters {
         &self,
         name: &str,
         choices: &[&'static str],
-    ) -> Result<Option<&'static str>, String> {
+    ) -> Result<Option<&'static str>, AddressError> {
         let Some(value) = self.bytes(name).map(<[u8]>::trim_ascii) else { return Ok(None) };
         let found = choices.iter().find(|choice| choice.as_bytes().eq_ignore_ascii_case(value));
-        let wrong = || format!("{} is one of {}", self.origin(name), choices.join(", "));
+        let wrong =
+            || AddressError::NoChoice { origin: self.origin(name).into(), choices: choices.into() };
         found.copied().map(Some).ok_or_else(wrong)
     }
 
-    pub(super) fn switch(&self, name: &str) -> Result<Option<bool>, String> {
+    pub(super) fn switch(&self, name: &str) -> Result<Option<bool>, AddressError> {
         let value = self.choice(name, &["1", "true", "on", "yes", "0", "false", "off", "no"])?;
         Ok(value.map(|value| matches!(value, "1" | "true" | "on" | "yes")))
     }
 
-    pub(super) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, String> {
+    pub(super) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, AddressError> {
         let number = self.text(name).map(|text| text.trim().parse()).transpose();
-        number.map_err(|_| format!("{} is a whole number without a unit", self.origin(name)))
+        number.map_err(|_| AddressError::NoNumber { origin: self.origin(name).into() })
     }
 
     /// Drops a value with a warning, unless the text itself has it.

@@ -1,6 +1,6 @@
 //! The files that may have the password. Each new connection reads them, so it can change while the server runs.
 
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -10,6 +10,28 @@ use super::hosts::{self, SOCKET_FOLDERS, system_user};
 use super::parameters::Parameters;
 
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
+#[derive(Debug, thiserror::Error)]
+#[error("password_file {file}: {cause}")]
+pub(super) struct PasswordFileError {
+    file: PathBuf,
+    cause: io::Error,
+}
+
+/// Why `.pgpass` gives no password. The text completes a sentence about the file.
+#[derive(Debug, thiserror::Error)]
+enum PgpassError {
+    #[error("does not exist")]
+    Missing,
+    #[error("cannot be read: {0}")]
+    Unreadable(io::Error),
+    #[error("is not a plain file")]
+    NoPlainFile,
+    #[error("is ignored, because others have access to it; run chmod 600 on it")]
+    OpenToOthers,
+    #[error("has no line {}:PASSWORD", .wanted.join(":"))]
+    NoLine { wanted: [String; 4] },
+}
 
 pub(super) struct PasswordFiles {
     /// `password_file`, which has only the password, and counts more than any other.
@@ -25,14 +47,10 @@ impl PasswordFiles {
     }
 
     /// Sets the password of a host. Returns what `.pgpass` has to do with it, for the case that the database refuses it.
-    ///
-    /// # Errors
-    /// In words, if `password_file` cannot be read.
-    pub(super) fn apply(&self, host: &mut Config) -> Result<Option<String>, String> {
+    pub(super) fn apply(&self, host: &mut Config) -> Result<Option<String>, PasswordFileError> {
         if let Some(file) = &self.plain {
             let text = std::fs::read_to_string(file);
-            let text =
-                text.map_err(|error| format!("password_file {}: {error}", file.display()))?;
+            let text = text.map_err(|cause| PasswordFileError { file: file.clone(), cause })?;
             host.password(text.trim_end_matches(['\r', '\n']));
         }
         let Some(file) = self.pgpass.as_ref().filter(|_| host.get_password().is_none()) else {
@@ -50,25 +68,24 @@ impl PasswordFiles {
     }
 }
 
-/// The error completes a sentence about the file.
-fn look_up(file: &Path, host: &Config) -> Result<Vec<u8>, String> {
-    let unreadable = |error: std::io::Error| match error.kind() {
-        ErrorKind::NotFound => "does not exist".to_owned(),
-        _ => format!("cannot be read: {error}"),
+fn look_up(file: &Path, host: &Config) -> Result<Vec<u8>, PgpassError> {
+    let unreadable = |error: io::Error| match error.kind() {
+        ErrorKind::NotFound => PgpassError::Missing,
+        _ => PgpassError::Unreadable(error),
     };
     let metadata = std::fs::metadata(file).map_err(unreadable)?;
     if !metadata.is_file() {
-        return Err("is not a plain file".to_owned());
+        return Err(PgpassError::NoPlainFile);
     }
     if metadata.permissions().mode() & 0o077 != 0 {
-        return Err("is ignored, because others have access to it; run chmod 600 on it".to_owned());
+        return Err(PgpassError::OpenToOthers);
     }
     let text = std::fs::read(file).map_err(unreadable)?;
     let user = host.get_user().map(str::to_owned).or_else(system_user).unwrap_or_default();
     let (name, port) = (hosts::name(host), hosts::port(host).to_string());
     let wanted = [&*name, &*port, host.get_dbname().unwrap_or(&user), &*user];
     let found = find(text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&text), wanted);
-    found.ok_or_else(|| format!("has no line {}:PASSWORD", wanted.join(":")))
+    found.ok_or_else(|| PgpassError::NoLine { wanted: wanted.map(str::to_owned) })
 }
 
 /// The password in the first line for this host, port, database and user.

@@ -4,19 +4,15 @@ use std::str::Chars;
 
 use percent_encoding::percent_decode_str;
 
+use super::error::{AddressError, ESCAPE, QUOTE};
 use super::parameters::{Given, Parameters, known};
 
-const FORMS: &str = "give a URL such as postgres://USER@HOST/DATABASE, \
-    or pairs such as 'host=HOST user=USER dbname=DATABASE'";
-const ESCAPE: &str =
-    "write an @ in the password as %40, a ? as %3F and an & as %26, or use PGPASSWORD";
-const QUOTE: &str = "write each parameter as key=value, and a value with spaces as key='a b'";
 const TWICE: &str = "the URL has a host before the database and another one in host=, so the \
     server tries both; for only the second, write postgres://USER@/DATABASE?host=HOST";
 
 type Pair = (String, Vec<u8>);
 
-pub(super) fn parse(text: &str) -> Result<Parameters, String> {
+pub(super) fn parse(text: &str) -> Result<Parameters, AddressError> {
     let text = unwrapped(text);
     let mut given = Parameters::default();
     match text.split_once("://").filter(|(scheme, _)| !scheme.contains('=')) {
@@ -26,7 +22,7 @@ pub(super) fn parse(text: &str) -> Result<Parameters, String> {
                 given.values.insert(name, value);
             }
         }
-        None => return Err(FORMS.to_owned()),
+        None => return Err(AddressError::UnknownForm),
     }
     Ok(given)
 }
@@ -40,41 +36,38 @@ fn unwrapped(text: &str) -> &str {
 }
 
 /// `escape` says how to write a password that has been taken for several parameters.
-fn named(pairs: Vec<Pair>, escape: &str) -> Result<Vec<(&'static str, Given)>, String> {
+fn named(
+    pairs: Vec<Pair>,
+    escape: &'static str,
+) -> Result<Vec<(&'static str, Given)>, AddressError> {
     let mut all: Vec<(&'static str, Given)> = Vec::new();
     for (origin, value) in pairs {
         let is_word =
             origin.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
         match (known(&origin), all.last()) {
             (Some(name), _) => all.push((name, Given { value, origin, is_inherited: false })),
-            (None, Some((last, _))) if last.ends_with("password") => {
-                return Err(format!(
-                    "the parameter after {last} is unknown; remove it, or {escape}"
-                ));
+            (None, Some(&(last, _))) if last.ends_with("password") => {
+                return Err(AddressError::UnknownAfterPassword { last, escape });
             }
             (None, _) if !is_word || value.windows(3).any(|bytes| bytes == b"://") => {
-                return Err(format!("{FORMS}, with nothing around it"));
+                return Err(AddressError::TextAround);
             }
-            (None, _) => {
-                return Err(format!(
-                    "the parameter {origin} is unknown; remove it, or see docs/operate/postgresql-url.md"
-                ));
-            }
+            (None, _) => return Err(AddressError::UnknownParameter(origin)),
         }
     }
     Ok(all)
 }
 
-fn read_url(given: &mut Parameters, scheme: &str, url: &str) -> Result<(), String> {
+fn read_url(given: &mut Parameters, scheme: &str, url: &str) -> Result<(), AddressError> {
     // As in jdbc:postgresql and postgresql+psycopg.
     let product = scheme.trim_start_matches("jdbc:").split('+').next();
     if !matches!(product, Some("postgres" | "postgresql")) {
-        return Err(FORMS.to_owned());
+        return Err(AddressError::UnknownForm);
     }
     let (place, query) = url.split_once('?').unwrap_or((url, ""));
     let (login, place) = place.split_once('@').unwrap_or(("", place));
     if place.contains('@') {
-        return Err(ESCAPE.to_owned());
+        return Err(AddressError::UnescapedPassword);
     }
     let (user, password) = login.split_once(':').unwrap_or((login, ""));
     let (authority, database) = place.split_once('/').unwrap_or((place, ""));
@@ -85,7 +78,7 @@ fn read_url(given: &mut Parameters, scheme: &str, url: &str) -> Result<(), Strin
     let is_ambiguous = login.is_empty() && query.contains('@');
     let parameters = named(query_pairs(query)?, ESCAPE);
     let parameters = parameters.map_err(|error| match is_ambiguous {
-        true => format!("a parameter is unknown; remove it, or {ESCAPE}"),
+        true => AddressError::UnknownOrPassword,
         false => error,
     })?;
     let (mut hosts, mut ports) = (Vec::new(), Vec::new());
@@ -103,7 +96,7 @@ fn read_url(given: &mut Parameters, scheme: &str, url: &str) -> Result<(), Strin
     }
     set_hosts(given, authority, hosts, ports)?;
     // JDBC's driver checks the host then, and `libpq` does not.
-    if scheme.starts_with("jdbc:") && given.switch("ssl") == Ok(Some(true)) {
+    if scheme.starts_with("jdbc:") && matches!(given.switch("ssl"), Ok(Some(true))) {
         let is_chosen = given.bytes("sslmode").or(given.bytes("sslfactory")).is_some();
         if !is_chosen {
             set(given, "sslmode", b"verify-full".to_vec());
@@ -113,7 +106,7 @@ fn read_url(given: &mut Parameters, scheme: &str, url: &str) -> Result<(), Strin
     Ok(())
 }
 
-fn query_pairs(query: &str) -> Result<Vec<Pair>, String> {
+fn query_pairs(query: &str) -> Result<Vec<Pair>, AddressError> {
     let pairs = query.split('&').filter(|pair| !pair.is_empty()).map(|pair| {
         // A web page or an XML file has &amp; between them.
         let pair = pair.trim_start_matches("amp;");
@@ -122,8 +115,7 @@ fn query_pairs(query: &str) -> Result<Vec<Pair>, String> {
         let (name, value) = pair.split_once('=').filter(|(name, _)| !name.contains('@'))?;
         Some((String::from_utf8_lossy(&decode(name)).into_owned(), decode(value)))
     });
-    let wrong = || format!("each parameter after the ? is NAME=VALUE; {ESCAPE}");
-    pairs.collect::<Option<_>>().ok_or_else(wrong)
+    pairs.collect::<Option<_>>().ok_or(AddressError::MalformedQuery)
 }
 
 /// Joins the hosts before the database with those of the parameters `host` and `port`.
@@ -132,9 +124,9 @@ fn set_hosts(
     authority: &str,
     more_hosts: Vec<Vec<u8>>,
     more_ports: Vec<Vec<u8>>,
-) -> Result<(), String> {
+) -> Result<(), AddressError> {
     let places: Option<Vec<_>> = authority.split(',').map(host_and_port).collect();
-    let places = places.ok_or("write an IPv6 address in brackets, as [::1]:5432")?;
+    let places = places.ok_or(AddressError::Ipv6WithoutBrackets)?;
     let (mut hosts, mut ports): (Vec<_>, Vec<_>) = places.into_iter().unzip();
     hosts.retain(|host| !host.is_empty() || authority.contains(','));
     if hosts.is_empty() || more_hosts.is_empty() {
@@ -178,13 +170,15 @@ fn list(value: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     value.split(|byte| *byte == b',').map(<[u8]>::to_vec)
 }
 
-fn pairs(mut text: &str) -> Result<Vec<Pair>, String> {
+fn pairs(mut text: &str) -> Result<Vec<Pair>, AddressError> {
     let mut all = Vec::new();
     while !text.is_empty() {
         let pair = text.split_once('=').map(|(name, rest)| (name.trim_end(), rest.trim_start()));
-        let (name, rest) = pair.filter(|(name, _)| !name.contains(' ')).ok_or(QUOTE)?;
+        let (name, rest) =
+            pair.filter(|(name, _)| !name.contains(' ')).ok_or(AddressError::MalformedPair)?;
         let mut characters = rest.strip_prefix('\'').unwrap_or(rest).chars();
-        let value = value(&mut characters, rest.starts_with('\'')).ok_or(QUOTE)?;
+        let value =
+            value(&mut characters, rest.starts_with('\'')).ok_or(AddressError::MalformedPair)?;
         all.push((name.to_owned(), value.into_bytes()));
         text = characters.as_str().trim_start();
     }

@@ -8,7 +8,7 @@ use super::*;
 fn read(text: &str, variables: &str) -> Result<PostgresAddress, String> {
     let pairs: Vec<_> = variables.split(' ').filter_map(|pair| pair.split_once('=')).collect();
     let variable = |name: &str| Some(pairs.iter().find(|pair| pair.0 == name)?.1.to_owned());
-    PostgresAddress::read(text, &variable, None)
+    PostgresAddress::read(text, &variable, None).map_err(|error| error.to_string())
 }
 
 #[test]

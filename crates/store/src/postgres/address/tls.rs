@@ -1,5 +1,6 @@
 //! TLS to the database, with the checks that `sslmode` asks for (docs/operate/postgresql-url.md#tls).
 
+mod error;
 mod files;
 mod refusal;
 mod settings;
@@ -10,9 +11,10 @@ use std::sync::Arc;
 
 use rustls::sign::SingleCertAndKey;
 use rustls::{AlertDescription, SupportedProtocolVersion};
+use tls_trust::{Authorities, HostCheck, Verifier};
 use tokio_postgres_rustls::MakeRustlsConnect;
-use trust::{Authorities, HostCheck, Verifier};
 
+use self::error::TlsError;
 use self::files::{Identity, Roots};
 
 const NOTHING_IN_COMMON: &str = "the database needs TLS 1.2 or 1.3 within ssl_min_protocol_version \
@@ -45,16 +47,13 @@ enum Verify {
 
 impl TlsSettings {
     /// Reads the files. Each new connection does so, and so gets renewed certificates.
-    ///
-    /// # Errors
-    /// In words, with the name of the parameter.
-    pub(super) fn connector(&self) -> Result<MakeRustlsConnect, String> {
+    pub(super) fn connector(&self) -> Result<MakeRustlsConnect, TlsError> {
         let verifier = match self.verify {
             Verify::Nothing => Verifier::Anybody,
             Verify::Issuer => Verifier::SignedBy(self.authorities()?, HostCheck::Off),
             Verify::IssuerAndHost => Verifier::SignedBy(self.authorities()?, HostCheck::AsPsql),
         };
-        let config = verifier.into_config(&self.versions).map_err(|error| error.to_string())?;
+        let config = verifier.into_config(&self.versions)?;
         let mut config = match self.identity.as_ref().map(|identity| (identity, identity.read())) {
             Some((_, Ok(key))) => {
                 config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key)))
@@ -69,7 +68,7 @@ impl TlsSettings {
         Ok(MakeRustlsConnect::new(config))
     }
 
-    fn authorities(&self) -> Result<Authorities, String> {
+    fn authorities(&self) -> Result<Authorities, TlsError> {
         let revoked = self.revoked.as_deref().map(files::revocation_lists).transpose()?;
         Ok(Authorities::new(self.roots.read()?).with_revoked(revoked.unwrap_or_default()))
     }
@@ -112,13 +111,14 @@ impl TlsSettings {
         let Some(identity) = &self.identity else {
             return "name a client certificate with sslcert and sslkey".to_owned();
         };
-        identity.read().err().unwrap_or_else(|| {
-            format!(
+        match identity.read() {
+            Err(error) => error.to_string(),
+            Ok(_) => format!(
                 "the client certificate {} must be valid, and signed by a CA in the database's \
                  ssl_ca_file; sslcertmode=disable sends none",
                 identity.certificate.display()
-            )
-        })
+            ),
+        }
     }
 }
 

@@ -3,10 +3,10 @@
 use tokio_postgres::Config;
 use tokio_postgres::config::ChannelBinding;
 
+use super::error::AddressError;
 use super::hosts;
 use super::parameters::Parameters;
 
-const SEARCH_PATH: &str = "the server sets its own search path; name the schema with ?schema=NAME";
 const PASSWORD: &str =
     "sign in with a password or a client certificate; password_file takes a token";
 const METHODS: [&str; 4] = ["password", "md5", "scram-sha-256", "none"];
@@ -40,8 +40,9 @@ const REFUSED: &[(&str, &[&str], &str)] = &[
     ("sslidentity", &[], "convert it with `openssl pkcs12 -nodes`, and use sslcert and sslkey"),
 ];
 
-pub(super) fn check(given: &mut Parameters, hosts: &[Config]) -> Result<(), String> {
-    let refuse = |name, advice| Err(format!("{} is not supported; {advice}", given.origin(name)));
+pub(super) fn check(given: &mut Parameters, hosts: &[Config]) -> Result<(), AddressError> {
+    let refuse =
+        |name, advice| Err(AddressError::Unsupported { origin: given.origin(name).into(), advice });
     for &(name, harmless, advice) in REFUSED {
         if given.text(name).is_some() && given.choice(name, harmless).is_err() {
             return refuse(name, advice);
@@ -50,7 +51,7 @@ pub(super) fn check(given: &mut Parameters, hosts: &[Config]) -> Result<(), Stri
     let options = given.text("options").unwrap_or_default().to_lowercase().replace('-', "_");
     if given.bytes("search_path").is_some() || options.contains("search_path") {
         let name = if options.contains("search_path") { "options" } else { "search_path" };
-        return Err(format!("{}: {SEARCH_PATH}", given.origin(name)));
+        return Err(AddressError::SearchPath { origin: given.origin(name).into() });
     }
     // It has no effect on TCP.
     let has_socket = hosts.iter().any(|host| hosts::name(host).starts_with('/'));

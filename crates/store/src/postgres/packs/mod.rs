@@ -1,4 +1,4 @@
-//! The catalogue of packs, and the journals of cold runs (docs/internals/postgresql.md#cold-runs).
+//! The pack index, and the journals of cold runs (docs/internals/postgresql.md#cold-runs).
 
 mod identity;
 mod read;
@@ -38,8 +38,8 @@ pub(super) struct PostgresPacks {
     runtime: Handle,
     points: Arc<Pool>,
     lists: Arc<Pool>,
-    /// Set once the catalogue was seen. Until then each read asks, because any node may create it.
-    has_catalogue: Arc<AtomicBool>,
+    /// Set once the pack index was seen. Until then each read asks, because any node may create it.
+    has_pack_index: Arc<AtomicBool>,
     writer: PackWriter,
 }
 
@@ -54,13 +54,13 @@ impl PostgresPacks {
             runtime: Handle::current(),
             points: Arc::clone(points),
             lists: Arc::clone(lists),
-            has_catalogue: Arc::default(),
+            has_pack_index: Arc::default(),
             writer,
         }
     }
 
-    pub(super) fn has_catalogue(&self) -> StoreFuture<bool> {
-        let (seen, exists) = (Arc::clone(&self.has_catalogue), self.points.read(exists()));
+    pub(super) fn has_pack_index(&self) -> StoreFuture<bool> {
+        let (seen, exists) = (Arc::clone(&self.has_pack_index), self.points.read(exists()));
         Box::pin(async move {
             if !seen.load(Ordering::Relaxed) && exists.await? {
                 seen.store(true, Ordering::Relaxed);
@@ -69,10 +69,10 @@ impl PostgresPacks {
         })
     }
 
-    /// The read does not begin unless there is a catalogue.
-    fn of_catalogue<T: Default + Send + 'static>(&self, read: StoreFuture<T>) -> StoreFuture<T> {
-        let has_catalogue = self.has_catalogue();
-        Box::pin(async move { if has_catalogue.await? { read.await } else { Ok(T::default()) } })
+    /// The read does not begin unless there is a pack index.
+    fn of_pack_index<T: Default + Send + 'static>(&self, read: StoreFuture<T>) -> StoreFuture<T> {
+        let has_pack_index = self.has_pack_index();
+        Box::pin(async move { if has_pack_index.await? { read.await } else { Ok(T::default()) } })
     }
 
     fn read<T: Send + 'static>(&self, is_short: bool, read: Read<T>) -> StoreFuture<T> {
@@ -83,8 +83,8 @@ impl PostgresPacks {
 impl Packs for PostgresPacks {
     /// It has a connection of its own, because it may wait for a vacuum. Commits go on meanwhile.
     fn prepare(&self) -> StoreFuture<()> {
-        let (has_catalogue, runtime, address) =
-            (self.has_catalogue(), self.runtime.clone(), self.address.clone());
+        let (has_pack_index, runtime, address) =
+            (self.has_pack_index(), self.runtime.clone(), self.address.clone());
         let add = async move {
             let mut connection = Connection::open(&address, Purpose::Write).await?;
             within(PREPARE_TIME, schema::add_packs(&mut connection, &address.schema)).await?;
@@ -92,7 +92,7 @@ impl Packs for PostgresPacks {
             Ok::<_, Failure>(())
         };
         Box::pin(async move {
-            if has_catalogue.await? {
+            if has_pack_index.await? {
                 return Ok(());
             }
             runtime
@@ -108,15 +108,15 @@ impl Packs for PostgresPacks {
     }
 
     fn get(&self, id: Uuid) -> StoreFuture<Option<Pack>> {
-        self.of_catalogue(self.read(true, read::get(id)))
+        self.of_pack_index(self.read(true, read::get(id)))
     }
 
     fn list(&self, query: PackQuery) -> StoreFuture<Vec<Pack>> {
-        self.of_catalogue(self.read(false, list(&query)))
+        self.of_pack_index(self.read(false, list(&query)))
     }
 
     fn totals(&self) -> StoreFuture<Vec<PackTotal>> {
-        self.of_catalogue(self.read(false, totals()))
+        self.of_pack_index(self.read(false, totals()))
     }
 
     fn put(&self, pack: Pack) -> StoreFuture<bool> {

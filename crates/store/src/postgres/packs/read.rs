@@ -1,4 +1,4 @@
-//! Reads the catalogue, closed runs and their journals, each with one statement.
+//! Reads the pack index, closed runs and their journals, each with one statement.
 
 use bytes::Bytes;
 use tokio_postgres::{Error, Row};
@@ -24,7 +24,7 @@ const OF_FIRST: &str = "FROM journal AS j WHERE j.run_id = e.run_id ORDER BY j.s
 /// The order makes the database use the index. A few runs own all rows, so it would expect a scan of the table to find one at once.
 const OWNS_NO_ROWS: &str = "NOT EXISTS (SELECT FROM (SELECT FROM owned_rows WHERE run_id = e.run_id ORDER BY key LIMIT 1) AS r OFFSET 0)";
 
-/// Whether there is a catalogue.
+/// Whether there is a pack index.
 pub(in crate::postgres) fn exists() -> Read<bool> {
     Read::new(if_packs_exist(), Parameters::default(), |rows| Ok(!rows.is_empty()))
 }
@@ -176,8 +176,8 @@ pub(super) fn read_extents(count: usize, rows: &[Row]) -> Result<Vec<Option<Exte
 }
 
 /// The condition that the journal of `executions AS e` begins neither with record 1, nor with a pointer to a pack that is kept.
-pub(in crate::postgres) fn lacks_beginning(has_catalogue: bool) -> String {
-    let has_pack = match has_catalogue {
+pub(in crate::postgres) fn lacks_beginning(has_pack_index: bool) -> String {
+    let has_pack = match has_pack_index {
         true => format!(
             "EXISTS (SELECT FROM packs WHERE id = {NAMED_PACK} AND {TAKES_POINTERS} OFFSET 0)"
         ),

@@ -1,4 +1,4 @@
-//! Changes the catalogue and the journals of cold runs, with one commit of the writer.
+//! Changes the pack index and the journals of cold runs, with one commit of the writer.
 //!
 //! The answer to a commit may be lost, so its result must follow from whether it got through. Only this node writes the runs of its
 //! shards, so a read before the commit decides which cuts and recalls are made. Any node may change the row of a pack, so a wrong

@@ -14,7 +14,7 @@ use crate::postgres::address::PostgresAddress;
 use crate::postgres::connection::{Connection, Purpose, within};
 use crate::postgres::failure::Failure;
 
-/// When the primary that was to be expected has answered, the other hosts get only this much more time. The lookout hears the rest.
+/// When the primary that was to be expected has answered, the other hosts get only this much more time. The health monitor hears the rest.
 const GRACE: Duration = Duration::from_millis(250);
 
 type Opened = Result<(Connection, Answer), Failure>;

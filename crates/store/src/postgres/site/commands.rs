@@ -6,6 +6,7 @@ use tokio::time::{Instant, sleep};
 use tokio_postgres::types::Type;
 use uuid::Uuid;
 
+use super::error::{SiteError, UNCHANGED};
 use super::reader::SiteReader;
 use super::row;
 use crate::audit::AuditEntry;
@@ -21,19 +22,12 @@ use crate::site::{Database, GUARD_MIN, GuardState, Phase, Site, SiteName, Wait};
 const PAUSE: Duration = Duration::from_millis(50);
 const GUARD_MAX: Duration = Duration::from_secs(24 * 3600);
 
-pub(super) const NO_SITES: &str =
-    "this cluster has no sites; run `steadfast site init` at the site that works";
-pub(super) const CHANGED: &str =
-    "another command has changed the sites meanwhile; see `steadfast site status`";
-const NO_OTHER: &str = "this needs --other-site, with the URL of the other site's database";
-const UNCHANGED: &str = "nothing was changed";
-
 /// Changes the sites of a cluster. Each error is a sentence for the operator, and each command may be run again after one.
 pub struct Sites {
     pub(super) address: PostgresAddress,
     pub(super) own: SiteReader,
     pub(super) other: Option<SiteReader>,
-    patience: Duration,
+    timeout: Duration,
 }
 
 /// Which hosts of the other site must show a change.
@@ -50,14 +44,14 @@ impl From<Failure> for String {
 }
 
 impl Sites {
-    /// `patience` is how long a command waits for the standby, and for nodes to leave.
+    /// `timeout` is how long a command waits for the standby, and for nodes to leave.
     pub fn new(
         address: &PostgresAddress,
         other: Option<&PostgresAddress>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Self {
         let (own, other) = (SiteReader::new(address), other.map(SiteReader::new));
-        Self { address: address.clone(), own, other, patience }
+        Self { address: address.clone(), own, other, timeout }
     }
 
     /// Makes `name` the active site of a cluster that has none. `accept` gets the members that run, and may refuse.
@@ -111,8 +105,8 @@ impl Sites {
     ///
     /// # Errors
     /// The time is out of range, or the other site does not follow.
-    pub async fn guard(&mut self, span: Duration, audit: AuditEntry) -> Result<Site, String> {
-        if !(GUARD_MIN..=GUARD_MAX).contains(&span) {
+    pub async fn guard(&mut self, duration: Duration, audit: AuditEntry) -> Result<Site, String> {
+        if !(GUARD_MIN..=GUARD_MAX).contains(&duration) {
             return Err(format!("the guard must be at least {GUARD_MIN:?}, and at most one day"));
         }
         let (mut connection, site) = self.working().await?;
@@ -122,8 +116,11 @@ impl Sites {
                 format!("{cause}; a guard would stop this site, so {UNCHANGED}")
             })?;
         }
-        let on =
-            |site: &Site| Site { guard: Some(span), guard_state: GuardState::On, ..site.clone() };
+        let on = |site: &Site| Site {
+            guard: Some(duration),
+            guard_state: GuardState::On,
+            ..site.clone()
+        };
         let site = change(&mut connection, &site, Some(&audit), on).await?;
         if self.other.is_some() {
             let shown = self.await_shown(&site, Hosts::All).await;
@@ -159,7 +156,7 @@ impl Sites {
                  the other site has not taken over, and will not"
             ));
         }
-        change(&mut connection, &site, Some(&audit), off).await
+        Ok(change(&mut connection, &site, Some(&audit), off).await?)
     }
 
     /// Tells the nodes to leave, because `to` shall work. If the row is then in the phase [`Phase::HandingOver`], call
@@ -199,7 +196,7 @@ impl Sites {
                 .map(|()| site)
                 .map_err(|cause| format!("{cause}; no site works, so run this command again"))?
         };
-        change(&mut connection, &site, Some(&audit), |site| site.handed_over(to)).await
+        Ok(change(&mut connection, &site, Some(&audit), |site| site.handed_over(to)).await?)
     }
 
     /// Waits until all nodes have left, and the standby shows that. Then it may be promoted.
@@ -210,16 +207,16 @@ impl Sites {
         const ADVICE: &str = "do not promote the standby yet; run this command again, or hand back to the site that has worked";
         let (mut connection, site) = self.active().await?;
         if site.phase != Phase::HandingOver {
-            return Err(CHANGED.to_owned());
+            return Err(SiteError::Changed.into());
         }
         self.await_departure(&mut connection)
             .await
             .map_err(|cause| format!("{cause}; {ADVICE}"))?;
-        if let Ok(other) = self.other.as_mut().ok_or(NO_OTHER)?.read().await
+        if let Ok(other) = self.other.as_mut().ok_or(SiteError::NoOtherSite)?.read().await
             && let Some(row) =
                 other.site.as_ref().filter(|row| row.id == site.id && !other.is_standby)
         {
-            return after_promotion(&site, row, &other);
+            return Ok(after_promotion(&site, row, &other)?);
         }
         // A standby that has this revision has all that the nodes have written.
         let proven = self.prove_replication(&mut connection, &site, Hosts::Reachable).await;
@@ -227,20 +224,17 @@ impl Sites {
     }
 
     /// Fences the members whose lease has ended, as other nodes would.
-    async fn await_departure(&mut self, connection: &mut Connection) -> Result<(), String> {
-        let (deadline, mut views) = (Instant::now() + self.patience, Views::default());
+    async fn await_departure(&mut self, connection: &mut Connection) -> Result<(), SiteError> {
+        let deadline = Instant::now() + self.timeout;
+        let mut views = Views::default();
         loop {
             let members = views.query(connection).await?.members;
             if members.is_empty() {
                 return Ok(());
             }
             if Instant::now() >= deadline {
-                let names =
-                    Vec::from_iter(members.into_iter().map(|member| member.name)).join(", ");
-                return Err(format!(
-                    "these nodes have not left within {:?}: {names}",
-                    self.patience
-                ));
+                let names = members.into_iter().map(|member| member.name).collect();
+                return Err(SiteError::NodesStay { timeout: self.timeout, names });
             }
             for late in members.iter().filter(|member| !member.holds_lease()) {
                 fence(connection, late).await?;
@@ -249,72 +243,59 @@ impl Sites {
         }
     }
 
-    pub(super) async fn connect(&self) -> Result<Connection, String> {
-        Ok(open::connect(&self.address)
-            .await
-            .map_err(|error| format!("{}: {error}", self.address))?
-            .0)
+    pub(super) async fn connect(&self) -> Result<Connection, SiteError> {
+        let failed = |cause| SiteError::Connect { address: self.address.to_string(), cause };
+        Ok(open::connect(&self.address).await.map_err(failed)?.0)
     }
 
     /// Connects to the database of the site that works, or has worked last.
-    async fn active(&mut self) -> Result<(Connection, Site), String> {
-        let own = self.own.read().await.map_err(|cause| Wait::Unreachable(cause).to_string())?;
-        match own.site.ok_or(NO_SITES)? {
-            Site { active, .. } if own.is_standby => Err(format!(
-                "--store is a standby, and the site \"{active}\" is active; run this command with the database that accepts \
-                 writes as --store"
-            )),
-            Site { active, phase: Phase::Superseded, .. } => {
-                Err(Wait::Superseded(active).to_string())
-            }
+    async fn active(&mut self) -> Result<(Connection, Site), SiteError> {
+        let own = self.own.read().await.map_err(Wait::Unreachable)?;
+        match own.site.ok_or(SiteError::NoSites)? {
+            Site { active, .. } if own.is_standby => Err(SiteError::OwnIsStandby { active }),
+            Site { active, phase: Phase::Superseded, .. } => Err(Wait::Superseded(active).into()),
             _ => {
                 let mut connection = self.connect().await?;
-                let site = row::read(&mut connection).await?.ok_or(NO_SITES)?;
+                let site = row::read(&mut connection).await?.ok_or(SiteError::NoSites)?;
                 Ok((connection, site))
             }
         }
     }
 
-    async fn working(&mut self) -> Result<(Connection, Site), String> {
+    async fn working(&mut self) -> Result<(Connection, Site), SiteError> {
         let (connection, site) = self.active().await?;
-        site.lets_work(&site.active).map_err(|wait| wait.to_string())?;
+        site.lets_work(&site.active)?;
         Ok((connection, site))
     }
 
     /// What the hosts of the other site show. Each must be a standby. One that has no row yet may get it.
-    async fn standbys(&mut self, own: &Site, hosts: Hosts) -> Result<Vec<Database>, String> {
-        let all = self.other.as_mut().ok_or(NO_OTHER)?.read_all(None).await;
+    async fn standbys(&mut self, own: &Site, hosts: Hosts) -> Result<Vec<Database>, SiteError> {
+        let all = self.other.as_mut().ok_or(SiteError::NoOtherSite)?.read_all(None).await;
         let is_enough = hosts == Hosts::Reachable && all.iter().any(Result::is_ok);
         let mut standbys = Vec::new();
         for read in all {
             let database = match read {
                 Ok(database) => database,
                 Err(_) if is_enough => continue,
-                Err(cause) => return Err(format!("the other site cannot be read: {cause}")),
+                Err(cause) => return Err(SiteError::OtherUnreadable(cause)),
             };
             if database.site.as_ref().is_some_and(|site| site.id != own.id) {
-                return Err("--other-site is the database of another cluster".to_owned());
+                return Err(SiteError::OtherCluster);
             }
             if !database.is_standby {
-                return Err(
-                    "the database of --other-site accepts writes, so it is no standby of this one"
-                        .to_owned(),
-                );
+                return Err(SiteError::OtherIsNoStandby);
             }
             standbys.push(database);
         }
         Ok(standbys)
     }
 
-    async fn await_shown(&mut self, site: &Site, hosts: Hosts) -> Result<(), String> {
-        let deadline = Instant::now() + self.patience;
+    async fn await_shown(&mut self, site: &Site, hosts: Hosts) -> Result<(), SiteError> {
+        let deadline = Instant::now() + self.timeout;
         let shows = |it: &Database| it.site.as_ref().is_some_and(|it| it.revision >= site.revision);
         while !self.standbys(site, hosts).await?.iter().all(shows) {
             if Instant::now() >= deadline {
-                return Err(format!(
-                    "the standby of the other site has not replayed a commit within {:?}; check its replication, and the database and schema in --other-site",
-                    self.patience
-                ));
+                return Err(SiteError::NotReplayed(self.timeout));
             }
             sleep(PAUSE).await;
         }
@@ -327,29 +308,21 @@ impl Sites {
         connection: &mut Connection,
         site: &Site,
         hosts: Hosts,
-    ) -> Result<(), String> {
+    ) -> Result<(), SiteError> {
         let written = change(connection, site, None, Site::clone).await?;
         self.await_shown(&written, hosts).await
     }
 }
 
 /// How a hand-over ends whose standby accepts writes already. `row` is the one that `other` has.
-fn after_promotion(site: &Site, row: &Site, other: &Database) -> Result<(), String> {
+fn after_promotion(site: &Site, row: &Site, other: &Database) -> Result<(), SiteError> {
     let is_same = row.generation == site.generation;
     match row.phase {
-        _ if row.generation > site.generation => Err(Wait::Superseded(row.active.clone()).to_string()),
+        _ if row.generation > site.generation => Err(Wait::Superseded(row.active.clone()).into()),
         Phase::Working if is_same => Ok(()),
         // A wrong URL may name this very database, so nothing is proven.
-        Phase::HandingOver if is_same && other.members.is_empty() => Err(
-            "the database of --other-site accepts writes; if it is the promoted standby, it has everything, so start its nodes"
-                .to_owned(),
-        ),
-        _ => Err(
-            "the standby was promoted too early, so no site works; to lose nothing, make sure that nobody takes over there, run \
-             `steadfast site take-over --other-site-is-stopped` here, and make the other database a standby again; a take-over \
-             there loses what it lacks"
-                .to_owned(),
-        ),
+        Phase::HandingOver if is_same && other.members.is_empty() => Err(SiteError::MaybePromoted),
+        _ => Err(SiteError::PromotedTooEarly),
     }
 }
 
@@ -366,23 +339,24 @@ async fn change(
     read: &Site,
     audit: Option<&AuditEntry>,
     change: impl FnOnce(&Site) -> Site,
-) -> Result<Site, String> {
+) -> Result<Site, SiteError> {
     let is_same = |site: &Site| (site.generation, site.phase) == (read.generation, read.phase);
     let changed =
         row::change(connection, audit, |site| is_same(site).then(|| change(site))).await?;
-    Ok(changed.ok_or(CHANGED)?)
+    changed.ok_or(SiteError::Changed)
 }
 
 /// Refuses a name that is probably mistyped. A site that has never worked and runs no node yet may have any.
-pub(super) fn check_name(name: &SiteName, site: &Site, waiting: &[SiteName]) -> Result<(), String> {
+pub(super) fn check_name(
+    name: &SiteName,
+    site: &Site,
+    waiting: &[SiteName],
+) -> Result<(), SiteError> {
     if waiting.contains(name) || site.previous.as_ref() == Some(name) || site.active == *name {
         return Ok(());
     }
     match waiting.first().or(site.previous.as_ref().filter(|_| site.phase == Phase::Working)) {
         None => Ok(()),
-        Some(known) => Err(format!(
-            "no node of a site \"{name}\" waits, and the other site is called \"{known}\"; correct the name, or start a node \
-             with --site {name} there first; {UNCHANGED}"
-        )),
+        Some(known) => Err(SiteError::UnknownName { name: name.clone(), known: known.clone() }),
     }
 }

@@ -19,7 +19,7 @@ use crate::site::{self, Database, GUARD_MIN, Phase, Placement, SiteName, Wait};
 
 /// How long a silent host holds a node up. If it answers later, the node's watch hears it.
 const READ_TIME: Duration = Duration::from_secs(2);
-/// For so long, a check that has passed need not be repeated.
+/// For this long, a check that has passed need not be repeated.
 const CHECK_LASTS: Duration = Duration::from_secs(2);
 const CONFIRMATION_PAUSE: Duration = Duration::from_millis(20);
 

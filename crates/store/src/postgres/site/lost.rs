@@ -23,7 +23,7 @@ use crate::postgres::address::PostgresAddress;
 use crate::postgres::open::PostgresError;
 use crate::postgres::row::{self, COLUMNS, KEY, bytes, text, unsigned};
 
-/// So many blocks of a table are 32 MiB.
+/// This many blocks of a table are 32 MiB.
 const BLOCKS_AT_ONCE: i64 = 4096;
 /// A value can have megabytes.
 const VALUES_AT_ONCE: usize = 64;

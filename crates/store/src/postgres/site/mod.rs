@@ -2,6 +2,7 @@
 
 mod commands;
 mod condition;
+mod error;
 mod gate;
 pub mod lost;
 mod reader;

@@ -7,6 +7,7 @@ use uuid::Uuid;
 
 use super::row;
 use crate::lease::Member;
+use crate::postgres::Boxed;
 use crate::postgres::address::PostgresAddress;
 use crate::postgres::connection::{Connection, Purpose, within};
 use crate::postgres::failure::Failure;
@@ -78,35 +79,34 @@ impl SiteReader {
     }
 
     /// Reads all hosts at once. Without a `limit`, each has its time to connect.
-    pub(super) async fn read_all(
+    pub(super) fn read_all(
         &mut self,
         limit: Option<Duration>,
-    ) -> Vec<Result<Database, String>> {
-        let (mut reading, mut all) = (JoinSet::new(), Vec::new());
-        for (index, kept) in self.hosts.iter_mut().enumerate() {
-            let (address, kept) = (self.address.clone(), kept.take());
-            let (comment, waiting) = (self.comment.clone(), self.waiting.clone());
-            let limit = limit.unwrap_or_else(|| address.connect_timeout(index));
-            reading.spawn(async move {
-                (
-                    index,
-                    within(limit, read_host(&address, index, kept, &comment, waiting.as_deref()))
-                        .await,
-                )
-            });
-            all.push(Err("the reading was cancelled".to_owned()));
-        }
-        while let Some(joined) = reading.join_next().await {
-            let Ok((index, read)) = joined else { continue };
-            all[index] = match read {
-                Ok((host, database)) => {
-                    self.hosts[index] = Some(host);
-                    Ok(database)
-                }
-                Err(failure) => Err(format!("{}: {failure}", self.address.host_name(index))),
-            };
-        }
-        all
+    ) -> Boxed<'_, Vec<Result<Database, String>>> {
+        Box::pin(async move {
+            let (mut reading, mut all) = (JoinSet::new(), Vec::new());
+            for (index, kept) in self.hosts.iter_mut().enumerate() {
+                let (address, kept) = (self.address.clone(), kept.take());
+                let (comment, waiting) = (self.comment.clone(), self.waiting.clone());
+                let limit = limit.unwrap_or_else(|| address.connect_timeout(index));
+                reading.spawn(async move {
+                    let read = read_host(&address, index, kept, &comment, waiting.as_deref());
+                    (index, within(limit, read).await)
+                });
+                all.push(Err("the reading was cancelled".to_owned()));
+            }
+            while let Some(joined) = reading.join_next().await {
+                let Ok((index, read)) = joined else { continue };
+                all[index] = match read {
+                    Ok((host, database)) => {
+                        self.hosts[index] = Some(host);
+                        Ok(database)
+                    }
+                    Err(failure) => Err(format!("{}: {failure}", self.address.host_name(index))),
+                };
+            }
+            all
+        })
     }
 
     /// `None` if the last reading of that host has failed.

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::commands::{CHANGED, NO_SITES, Sites, check_name};
+use super::commands::{Sites, check_name};
+use super::error::SiteError;
 use super::{lost, row};
 use crate::audit::AuditEntry;
 use crate::lease::Lease;
@@ -41,7 +42,7 @@ impl Sites {
     ) -> Result<Option<TakeOver>, String> {
         let own = self.own.read().await.map_err(|cause| Wait::Unreachable(cause).to_string())?;
         let promoted_by = Instant::now();
-        let site = own.site.ok_or(NO_SITES)?;
+        let site = own.site.ok_or(SiteError::NoSites)?;
         if own.is_standby {
             return Err("the database is still a standby; promote it first, with `pg_ctl promote` or at your provider".to_owned());
         }
@@ -80,7 +81,7 @@ impl Sites {
     }
 
     /// The other site is usually lost. If it can be read, it must not have become active after this database was left behind.
-    async fn highest_generation(&mut self, name: &SiteName, own: &Site) -> Result<u64, String> {
+    async fn highest_generation(&mut self, name: &SiteName, own: &Site) -> Result<u64, SiteError> {
         let Some(reader) = &mut self.other else { return Ok(own.generation) };
         let other = reader.read().await.ok().and_then(|other| other.site);
         let Some(other) = other.filter(|other| other.id == own.id) else {
@@ -89,11 +90,7 @@ impl Sites {
         let is_later = other.generation > own.generation
             || other.generation == own.generation && own.was_given_up_by(name);
         if is_later && other.phase == Phase::Working && other.active != *name {
-            return Err(format!(
-                "the site \"{}\" has become active since, and this database lacks its work; make this one its standby, and \
-                 use `steadfast site hand-over`",
-                other.active
-            ));
+            return Err(SiteError::ActiveSince(other.active));
         }
         Ok(other.generation.max(own.generation))
     }
@@ -107,7 +104,7 @@ impl Sites {
         let mut connection = self.connect().await?;
         let old = row::lock(&mut connection).await?;
         if old.as_ref() != Some(&plan.site) {
-            return Err(CHANGED.to_owned());
+            return Err(SiteError::Changed.into());
         }
         connection.execute(lost::MARK).await?;
         let taken_over_at = Some(open::time(&mut connection).await?);

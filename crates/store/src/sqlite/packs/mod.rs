@@ -1,4 +1,4 @@
-//! The catalogue of packs, and the journals of cold runs.
+//! The pack index, and the journals of cold runs.
 
 mod identity;
 mod read;
@@ -16,7 +16,7 @@ pub(super) use self::write::carry_out;
 use super::SqliteStore;
 use super::access::Access;
 use super::open::{self, beside, known_version, open_error};
-use super::reader::Lane;
+use super::reader::ScanPool;
 use crate::StoreFuture;
 use crate::error::StoreError;
 use crate::item::Item;
@@ -46,7 +46,7 @@ impl SqlitePacks {
         needs_redo: bool,
         read: impl Fn(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
-        self.access.scan(needs_redo, Lane::Lists(TURN), move |conn| Ok(read(conn)?))
+        self.access.scan(needs_redo, ScanPool::Lists(TURN), move |conn| Ok(read(conn)?))
     }
 
     /// Reads something of each run: on the caller's thread, unless there are more than `few`.
@@ -139,7 +139,7 @@ impl SqliteStore {
     }
 }
 
-/// The redo log never has a change of the catalogue.
+/// The redo log never has a change of the pack index.
 fn visit<T>(
     path: &Path,
     read: impl FnOnce(&Connection) -> rusqlite::Result<Vec<T>>,

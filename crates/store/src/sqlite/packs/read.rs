@@ -1,4 +1,4 @@
-//! Reads the catalogue, closed runs and their journals. A file without a catalogue has no packs.
+//! Reads the pack index, closed runs and their journals. A file without a pack index has no packs.
 
 use bytes::Bytes;
 use rusqlite::{Connection, OptionalExtension, Row, params};
@@ -37,7 +37,7 @@ fn pack(row: &Row<'_>) -> rusqlite::Result<Pack> {
     })
 }
 
-fn of_catalogue<T>(
+fn of_pack_index<T>(
     conn: &Connection,
     query: &str,
     read: fn(&Row<'_>) -> rusqlite::Result<T>,
@@ -54,15 +54,15 @@ fn literal(id: Uuid) -> String {
 
 pub(super) fn get(conn: &Connection, id: Uuid) -> rusqlite::Result<Option<Pack>> {
     let query = format!("SELECT {PACK} FROM packs WHERE id = {}", literal(id));
-    Ok(of_catalogue(conn, &query, pack)?.pop())
+    Ok(of_pack_index(conn, &query, pack)?.pop())
 }
 
 pub(in crate::sqlite) fn list(conn: &Connection, query: &PackQuery) -> rusqlite::Result<Vec<Pack>> {
-    of_catalogue(conn, &sql::list(query, literal), pack)
+    of_pack_index(conn, &sql::list(query, literal), pack)
 }
 
 pub(in crate::sqlite) fn totals(conn: &Connection) -> rusqlite::Result<Vec<PackTotal>> {
-    of_catalogue(conn, sql::TOTALS, |row| {
+    of_pack_index(conn, sql::TOTALS, |row| {
         Ok(PackTotal {
             namespace: uuid(row, 0)?,
             state: PackState::of(row.get(1)?),

@@ -1,4 +1,4 @@
-//! Changes the catalogue and the journals of cold runs, inside the writer's transaction and after the redo log.
+//! Changes the pack index and the journals of cold runs, inside the writer's transaction and after the redo log.
 //!
 //! The last record of a run and its row stay the same, so all that the writer remembers of it stays true.
 
@@ -9,7 +9,7 @@ use super::super::schema::{add_packs, has_packs};
 use super::read::extent;
 use crate::error::StoreError;
 use crate::group::Shards;
-use crate::packs::change::{Made, PackChange, no_catalogue};
+use crate::packs::change::{Made, PackChange, no_pack_index};
 use crate::packs::sql::PACK;
 use crate::packs::{Pack, Pointer};
 
@@ -22,7 +22,7 @@ pub(in crate::sqlite) fn carry_out(
     let is_accepted = match (change, has_packs(conn)?) {
         (PackChange::Prepare, false) => add_packs(conn).map(|()| true)?,
         (PackChange::Prepare | PackChange::Recall(_), _) => true,
-        (_, false) => return Ok(Err(no_catalogue())),
+        (_, false) => return Ok(Err(no_pack_index())),
         (PackChange::Put { pack, .. }, true) => put(conn, pack)?,
         (PackChange::Remove { id, revision }, true) => {
             let delete = "DELETE FROM packs WHERE id = ?1 AND revision = ?2";

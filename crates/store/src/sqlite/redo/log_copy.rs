@@ -15,8 +15,8 @@ use crate::error::StoreError;
 use crate::model::Batch;
 
 /// How long a tool waits until a server has applied its redo log.
-const PATIENCE: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 const GAP: &str = "the redo log is damaged, or newer than the database, so commits from before the crash are lost";
 
 /// The first generation that the tables do not have.
@@ -183,7 +183,7 @@ pub(in crate::sqlite) fn begin_complete_read(
     let failed = |cause| open_error(database, &cause);
     let unapplied =
         |log: &Option<LogCopy<'_>>| log.as_ref().map_or(Ok(Vec::new()), |log| log.unapplied(conn));
-    let (log, end) = (LogCopy::read(database)?, Instant::now() + PATIENCE);
+    let (log, end) = (LogCopy::read(database)?, Instant::now() + TIMEOUT);
     while !unapplied(&log)?.is_empty() {
         if !is_running {
             conn.execute_batch("PRAGMA cache_spill = OFF; BEGIN IMMEDIATE").map_err(failed)?;
@@ -196,7 +196,7 @@ pub(in crate::sqlite) fn begin_complete_read(
             ));
         }
         #[expect(clippy::disallowed_methods, reason = "tools have no runtime")]
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_EVERY);
     }
     conn.execute_batch("BEGIN").map_err(failed)
 }

@@ -48,7 +48,7 @@ use crate::group::Shards;
 use crate::item::{Item, batches};
 use crate::model::{Batch, ExecutionKey};
 
-/// A generation is sealed when it has so many writes. The applier needs about 10 µs for each write.
+/// A generation is sealed when it has this many writes. The applier needs about 10 µs for each write.
 const WRITES_MAX: usize = 1024;
 /// A group with more [bytes](Item::bytes) fills its pages, so it gains nothing from being written twice.
 const ENTRY_BYTES_MAX: usize = 128 << 10;
@@ -98,7 +98,7 @@ pub(super) struct Redo {
     /// Of the generation before, which the tables may still lack.
     sealed_heads: Heads,
     unapplied: Arc<Unapplied>,
-    /// So many transactions with batches must commit before the log takes a group again.
+    /// This many transactions with batches must commit before the log takes a group again.
     bypass_for: u32,
 }
 

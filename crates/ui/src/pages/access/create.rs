@@ -1,13 +1,13 @@
 //! New users and new API keys.
 
+use crate::kit::api::Failure;
+use crate::kit::component::copy;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::role::grants;
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::steadfast::api::v1::{CreateApiKeyRequest, CreateApiKeyResponse, CreateUserRequest};
-use ui_kit::api::Failure;
-use ui_kit::component::copy;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::role::grants;
-use ui_kit::view::View;
 
 use super::lists::expiry;
 use super::{KEYS, USERS, address, grant_fields, typed_grant};

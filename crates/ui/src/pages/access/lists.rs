@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use crate::kit::api::Failure;
+use crate::kit::component::role::grants;
+use crate::kit::component::{icon, none};
+use crate::kit::view::View;
+use crate::kit::words::time;
 use axum::Extension;
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Principal;
-use ui_kit::api::Failure;
-use ui_kit::component::role::grants;
-use ui_kit::component::{icon, none};
-use ui_kit::view::View;
-use ui_kit::words::time;
 
 use super::{address, principals, tab};
 use crate::routes::{Declared, Route};

@@ -5,13 +5,13 @@ mod lists;
 mod principal;
 mod roles;
 
+use crate::kit::account::{ANY_ADMIN, EVERYWHERE, Need, ROLES, SERVER_ADMIN};
+use crate::kit::api::Failure;
+use crate::kit::component::form::Typed;
+use crate::kit::view::{View, segment};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Grant, ListPrincipalsRequest, Principal, Role};
-use ui_kit::account::{ANY_ADMIN, EVERYWHERE, Need, ROLES, SERVER_ADMIN};
-use ui_kit::api::Failure;
-use ui_kit::component::form::Typed;
-use ui_kit::view::{View, segment};
 
 use crate::frame::{Page, Place};
 use crate::routes::Routes;

@@ -1,15 +1,15 @@
 //! One principal: its roles, its password, its sessions, and its deletion.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::role;
+use crate::kit::values::Values;
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     DeletePrincipalRequest, EndSessionsRequest, Principal, SetPasswordRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::role;
-use ui_kit::values::Values;
-use ui_kit::view::View;
 
 use super::lists::{created, expiry, last_use};
 use super::roles::revoke_button;

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use crate::kit::account::role_name;
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::{none, role};
+use crate::kit::values::Values;
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Grant, GrantRoleRequest, RevokeRoleRequest};
-use ui_kit::account::role_name;
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::{none, role};
-use ui_kit::values::Values;
-use ui_kit::view::View;
 
 use super::{ROLE_LIST, address, grant_fields, principals, tab, typed_grant};
 use crate::frame::{Page, Place};

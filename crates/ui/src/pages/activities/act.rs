@@ -1,5 +1,8 @@
 //! What one can do with an activity: the effect first, then the call.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::temporal::api::activity::v1::ActivityExecutionInfo;
@@ -7,9 +10,6 @@ use proto::temporal::api::common::v1::{Payloads, WorkflowExecution};
 use proto::temporal::api::enums::v1::ActivityExecutionStatus;
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflowservice::v1::StartActivityExecutionRequest;
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::view::View;
 use uuid::Uuid;
 
 use super::activity;

@@ -1,5 +1,14 @@
 //! One activity: what does it do now, and why does it not continue?
 
+use crate::kit::account::WRITE;
+use crate::kit::api::Failure;
+use crate::kit::component::execution_failure::{causes, message};
+use crate::kit::component::form::Typed;
+use crate::kit::component::payload::{self, Room, empty_figure, figures};
+use crate::kit::component::{copy, name, st, why};
+use crate::kit::payloads::AnyMessage;
+use crate::kit::view::View;
+use crate::kit::words::{span, span_text, time};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, ExplainExecutionRequest, StreamAddress};
@@ -12,15 +21,6 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeActivityExecutionRequest, DescribeActivityExecutionResponse,
 };
 use runbooks::Runbook;
-use ui_kit::account::WRITE;
-use ui_kit::api::Failure;
-use ui_kit::component::execution_failure::{causes, message};
-use ui_kit::component::form::Typed;
-use ui_kit::component::payload::{self, Room, empty_figure, figures};
-use ui_kit::component::{copy, name, st, why};
-use ui_kit::payloads::AnyMessage;
-use ui_kit::view::View;
-use ui_kit::words::{span, span_text, time};
 
 use super::act::{confirmation, is_possible};
 use super::state::{State, attempt};
@@ -96,14 +96,14 @@ pub(super) async fn show(
     let next = time(info.next_attempt_schedule_time.as_ref()).filter(|next| *next > view.now);
     // Only the explanation knows whether a worker is there for it.
     let is_stuck = explanation.as_ref().is_some_and(|why| why.condition() == Condition::Stuck);
-    let look = if is_stuck { State::Stuck } else { State::of(&info, view.now) }.look();
+    let style = if is_stuck { State::Stuck } else { State::of(&info, view.now) }.style();
     let kind = info.activity_type.as_ref().map_or("", |kind| &kind.name);
     let address = view.link(["activities", &info.activity_id, &info.run_id]);
     let main = html! {
         p.crumb { a href=(view.link(["activities"])) { "Activities" } }
         div.row id="head" data-live {
             h1 { (name::shown(kind, 200)) " " span.id.soft { (name::shown(id, 1000)) } " " (copy(id, "activity id")) }
-            (st(&look, look.word))
+            (st(&style, style.word))
             @if view.may(WRITE) { span.row.end { (actions(&address, &info)) } }
         }
         (typed.problem())
@@ -122,7 +122,7 @@ pub(super) async fn show(
             section.box { (facts(view, &info)) }
         }
     };
-    let title = format!("{} {}", look.word, prose::cut(id, 100));
+    let title = format!("{} {}", style.word, text::cut(id, 100));
     let mut page = Page::new(Place::Activities, title, main);
     page.execution = Some((info.activity_id, info.run_id));
     Ok(page.show(view).await)
@@ -208,7 +208,7 @@ fn facts(view: &View, info: &ActivityExecutionInfo) -> Markup {
             @if !info.canceled_reason.is_empty() { dt { "Canceled" } dd { (info.canceled_reason) } }
             dt { "Run" } dd { code { (info.run_id) } }
             @for (name, payload) in info.search_attributes.iter().flat_map(|found| &found.indexed_fields) {
-                dt { (name) } dd { (prose::cut(&payload::attribute(view, payload), 300)) }
+                dt { (name) } dd { (text::cut(&payload::attribute(view, payload), 300)) }
             }
         }
     }

@@ -1,10 +1,10 @@
 //! How many activities there are by status.
 
+use crate::kit::component::payload;
+use crate::kit::listing::filter::Filter;
+use crate::kit::listing::list::List;
+use crate::kit::view::View;
 use proto::temporal::api::workflowservice::v1::CountActivityExecutionsRequest;
-use ui_kit::component::payload;
-use ui_kit::listing::filter::Filter;
-use ui_kit::listing::list::List;
-use ui_kit::view::View;
 
 /// Counts the activities by status, whatever status the list shows.
 pub(super) async fn counts(view: &View, list: &List) -> Option<Vec<(String, i64)>> {

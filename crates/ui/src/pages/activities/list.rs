@@ -2,6 +2,17 @@
 
 use std::time::Duration;
 
+use crate::kit::account::WRITE;
+use crate::kit::api::Failure;
+use crate::kit::component::{condition, name, none, st, style};
+use crate::kit::listing::filter::{Filter, looks_like_filter, quoted};
+use crate::kit::listing::list::List;
+use crate::kit::listing::typed::Reader;
+use crate::kit::listing::{count_of, from_hex, pager, range, status_tab, to_hex};
+use crate::kit::payloads::AnyMessage;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::number;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
 use maud::{Markup, html};
@@ -12,17 +23,6 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeActivityExecutionRequest, DescribeActivityExecutionResponse,
     ListActivityExecutionsRequest, ListActivityExecutionsResponse,
 };
-use ui_kit::account::WRITE;
-use ui_kit::api::Failure;
-use ui_kit::component::{condition, look, name, none, st};
-use ui_kit::listing::filter::{Filter, looks_like_filter, quoted};
-use ui_kit::listing::list::List;
-use ui_kit::listing::typed::Reader;
-use ui_kit::listing::{count_of, from_hex, pager, range, status_tab, to_hex};
-use ui_kit::payloads::AnyMessage;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::number;
 
 use super::counts::counts;
 use super::queues;
@@ -59,8 +59,8 @@ pub(super) async fn activities(view: View, values: Values) -> Result<Response, F
         let include_outcome = row.status() != ActivityExecutionStatus::Completed;
         let described = describe(&view, &row.activity_id, &row.run_id, include_outcome);
         // An activity that has ended may be cold. The list does without its details if the bucket is slow.
-        let patience = Duration::from_secs(if row.close_time.is_some() { 2 } else { 60 });
-        async move { tokio::time::timeout(patience, described).await.ok().flatten() }
+        let timeout = Duration::from_secs(if row.close_time.is_some() { 2 } else { 60 });
+        async move { tokio::time::timeout(timeout, described).await.ok().flatten() }
     }))
     .await;
     let described = details.iter_mut().flatten();
@@ -202,15 +202,15 @@ fn row(
     details: Option<&DescribeActivityExecutionResponse>,
 ) -> Markup {
     let info = details.and_then(|details| details.info.as_ref());
-    let look = info.map_or_else(
-        || look(condition::of_status(row.status().as_str_name())),
-        |info| State::of(info, view.now).look(),
+    let style = info.map_or_else(
+        || style(condition::of_status(row.status().as_str_name())),
+        |info| State::of(info, view.now).style(),
     );
     let kind = row.activity_type.as_ref().map_or("", |kind| &kind.name);
     html! {
         tr {
-            td { input type="checkbox" name="run" value=(row.run_id) aria-label={ "Select " (prose::cut(&row.activity_id, 60)) }; }
-            td { (st(&look, look.word)) }
+            td { input type="checkbox" name="run" value=(row.run_id) aria-label={ "Select " (text::cut(&row.activity_id, 60)) }; }
+            td { (st(&style, style.word)) }
             td.all {
                 a href=(view.link(["activities", &row.activity_id, &row.run_id])) { b { (name::shown(kind, 200)) } }
                 " " span.id.soft { (name::id(&row.activity_id, 300)) }

@@ -8,7 +8,7 @@ mod queues;
 mod start;
 mod state;
 
-use ui_kit::account::{READ, WRITE};
+use crate::kit::account::{READ, WRITE};
 
 use crate::routes::Routes;
 

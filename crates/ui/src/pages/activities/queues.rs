@@ -1,19 +1,19 @@
 //! The task queues that have activities: how many of each status, and whether a worker is there.
 
+use crate::kit::component::{icon, name};
+use crate::kit::listing::count_of;
+use crate::kit::listing::filter::quoted;
+use crate::kit::listing::list::List;
+use crate::kit::view::View;
+use crate::kit::words::{counted, number, time};
 use futures_util::future::join_all;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ListTaskQueuesRequest, TaskQueue};
 use proto::temporal::api::enums::v1::TaskQueueType;
-use ui_kit::component::{icon, name};
-use ui_kit::listing::count_of;
-use ui_kit::listing::filter::quoted;
-use ui_kit::listing::list::List;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number, time};
 
 use super::counts::counts;
 
-/// So many queues are shown, those that wait longest first.
+/// This many queues are shown, those that wait longest first.
 const QUEUES_MAX: usize = 20;
 
 pub(super) struct Queue {

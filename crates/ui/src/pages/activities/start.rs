@@ -1,17 +1,17 @@
 //! The form that starts an activity.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons, once, request_id};
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::temporal::api::common::v1::{ActivityType, RetryPolicy};
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflowservice::v1::StartActivityExecutionRequest;
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons, once, request_id};
-use ui_kit::view::View;
 
 use crate::frame::{Page, Place};
 
-/// The activity may take so long if nothing else is chosen.
+/// The activity may take this long if nothing else is chosen.
 const MINUTES: &str = "10";
 
 /// Puts an error of the server at the field that has it, if the message names one.
@@ -29,7 +29,7 @@ fn refused(typed: &mut Typed, failure: &Failure) {
 
 fn minutes(typed: &mut Typed, name: &str) -> Option<proto::Duration> {
     let minutes = typed.read(name, "This must be a number.", |text| {
-        prose::typed::number::<f64>(text).filter(|number| (0.0..1e9).contains(number))
+        text::typed::number::<f64>(text).filter(|number| (0.0..1e9).contains(number))
     })?;
     let seconds = minutes * 60.0;
     Some(proto::Duration { seconds: seconds as i64, nanos: (seconds.fract() * 1e9) as i32 })

@@ -1,17 +1,17 @@
 //! What an activity does now: the API's "running" has many meanings.
 
+use crate::kit::component::execution_failure::message;
+use crate::kit::component::{Style, condition, name, style};
+use crate::kit::view::View;
+use crate::kit::words::{number, span_between, time};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::activity::v1::activity_execution_outcome::Value;
 use proto::temporal::api::activity::v1::{ActivityExecutionInfo, ActivityExecutionOutcome};
 use proto::temporal::api::enums::v1::{ActivityExecutionStatus, PendingActivityState};
-use ui_kit::component::execution_failure::message;
-use ui_kit::component::{Look, condition, look, name};
-use ui_kit::view::View;
-use ui_kit::words::{number, span_between, time};
 
-/// So many failures in a row are more than bad luck, as for workflows.
+/// This many failures in a row are more than bad luck, as for workflows.
 const STUCK_FAILURES: i32 = 5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,15 +46,15 @@ impl State {
         }
     }
 
-    pub(super) fn look(self) -> Look {
+    pub(super) fn style(self) -> Style {
         match self {
-            Self::Waiting => look(Condition::Waiting),
-            Self::Delayed => Look { word: "Delayed", ..look(Condition::Waiting) },
-            Self::Active => Look { word: "Active", ..look(Condition::Running) },
-            Self::Retrying => look(Condition::Retrying),
-            Self::Stuck => look(Condition::Stuck),
-            Self::Canceling => Look { word: "Canceling", ..look(Condition::Running) },
-            Self::Other(condition) => look(condition),
+            Self::Waiting => style(Condition::Waiting),
+            Self::Delayed => Style { word: "Delayed", ..style(Condition::Waiting) },
+            Self::Active => Style { word: "Active", ..style(Condition::Running) },
+            Self::Retrying => style(Condition::Retrying),
+            Self::Stuck => style(Condition::Stuck),
+            Self::Canceling => Style { word: "Canceling", ..style(Condition::Running) },
+            Self::Other(condition) => style(condition),
         }
     }
 }
@@ -73,15 +73,15 @@ pub(super) fn detail(
     let failure = failed.or(info.last_failure.as_ref());
     match state {
         State::Retrying | State::Stuck => html! {
-            span.c.(state.look().class) { (name::shown(failure.map_or("", message), 300)) }
+            span.c.(state.style().class) { (name::shown(failure.map_or("", message), 300)) }
             span.soft { ", " (attempt(info)) }
         },
         State::Waiting => {
-            html! { span.soft { "for a worker of " code { (prose::cut(&info.task_queue, 60)) } } }
+            html! { span.soft { "for a worker of " code { (text::cut(&info.task_queue, 60)) } } }
         }
         State::Other(Condition::Completed) => html! {},
         State::Other(condition) => html! {
-            span.c.(look(condition).class) { (name::shown(failure.map_or("", message), 300)) }
+            span.c.(style(condition).class) { (name::shown(failure.map_or("", message), 300)) }
         },
         State::Active if info.attempt > 1 => html! { (attempt(info)) },
         _ => html! {},

@@ -1,14 +1,14 @@
 //! All entries that match the filter as a file, the oldest first.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::Typed;
+use crate::kit::values::Values;
+use crate::kit::view::View;
 use axum::body::Body;
 use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::{StreamExt, iter, try_unfold};
 use proto::steadfast::api::v1::ListAuditEntriesRequest;
-use ui_kit::api::Failure;
-use ui_kit::component::form::Typed;
-use ui_kit::values::Values;
-use ui_kit::view::View;
 
 use super::filter;
 use crate::audit_export::AuditFormat;

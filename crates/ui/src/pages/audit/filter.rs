@@ -1,10 +1,10 @@
 //! Which entries an address asks for, and the form that changes this.
 
+use crate::kit::component::form::Typed;
+use crate::kit::view::View;
+use crate::kit::words::wire_time;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{AuditOutcome, ListAuditEntriesRequest};
-use ui_kit::component::form::Typed;
-use ui_kit::view::View;
-use ui_kit::words::wire_time;
 
 /// The names of the form's fields.
 pub(super) const FIELDS: [&str; 6] = ["principal", "action", "subject", "outcome", "from", "until"];

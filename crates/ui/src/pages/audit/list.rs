@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
+use crate::kit::account::SERVER_ADMIN;
+use crate::kit::api::Failure;
+use crate::kit::component::form::Typed;
+use crate::kit::component::{name, none, st, style};
+use crate::kit::listing::{from_hex, to_hex};
+use crate::kit::values::Values;
+use crate::kit::view::{View, segment};
+use crate::kit::words::{number, time};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     AuditEntry, AuditOutcome, Condition, ListAuditEntriesRequest, ListAuditEntriesResponse, Role,
 };
 use tokio::time::Instant;
-use ui_kit::account::SERVER_ADMIN;
-use ui_kit::api::Failure;
-use ui_kit::component::form::Typed;
-use ui_kit::component::{look, name, none, st};
-use ui_kit::listing::{from_hex, to_hex};
-use ui_kit::values::Values;
-use ui_kit::view::{View, segment};
-use ui_kit::words::{number, time};
 
 use super::filter::{self, FIELDS};
 use crate::frame::{Page, Place};
@@ -53,7 +53,7 @@ pub(super) async fn show(view: View, values: Values) -> Result<Response, Failure
     };
     let title = match list.is_of_all {
         true => "Audit log".to_owned(),
-        false => format!("Audit log of {}", prose::cut(&namespace, 100)),
+        false => format!("Audit log of {}", text::cut(&namespace, 100)),
     };
     let main = html! {
         div.row { h1 { "Access and audit" } }
@@ -165,9 +165,9 @@ impl List<'_> {
 
     fn row(&self, entry: &AuditEntry) -> Markup {
         let outcome = match entry.outcome() {
-            AuditOutcome::Refused => st(&look(Condition::Failed), "Refused"),
+            AuditOutcome::Refused => st(&style(Condition::Failed), "Refused"),
             AuditOutcome::Done | AuditOutcome::Unspecified => {
-                st(&look(Condition::Completed), "Done")
+                st(&style(Condition::Completed), "Done")
             }
         };
         html! {

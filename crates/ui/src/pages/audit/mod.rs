@@ -4,7 +4,7 @@ mod download;
 mod filter;
 mod list;
 
-use ui_kit::account::{ADMIN, SERVER_ADMIN};
+use crate::kit::account::{ADMIN, SERVER_ADMIN};
 
 use crate::routes::Routes;
 

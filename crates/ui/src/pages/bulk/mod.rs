@@ -5,9 +5,9 @@ mod page;
 mod pause;
 pub(crate) mod selection;
 
+use crate::kit::account::WRITE;
+use crate::kit::words::number;
 use maud::{Markup, html};
-use ui_kit::account::WRITE;
-use ui_kit::words::number;
 
 use self::operation::is_for;
 use crate::pages::action::Action;

@@ -1,10 +1,10 @@
 //! What actions do with many executions: in words, and as batch operations of the API.
 
+use crate::kit::component::form::Typed;
 use proto::temporal::api::batch::v1 as batch;
 use proto::temporal::api::common::v1::{Payloads, ResetOptions, reset_options};
 use proto::temporal::api::enums::v1::ResetReapplyType;
 use proto::temporal::api::workflowservice::v1::start_batch_operation_request::Operation;
-use ui_kit::component::form::Typed;
 
 use super::selection::{ACTIVITIES, Selection, WORKFLOWS};
 use crate::pages::action::Action;
@@ -148,7 +148,7 @@ pub(super) fn operation(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ui_kit::component::payload;
+    use crate::kit::component::payload;
 
     #[test]
     fn what_was_typed_is_sent_as_it_is() {

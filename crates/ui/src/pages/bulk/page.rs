@@ -1,22 +1,22 @@
 //! The page that shows what an action affects, and starts it.
 
+use crate::kit::api::Failure;
+use crate::kit::component::condition::Conditions;
+use crate::kit::component::form::{Typed, buttons, hidden};
+use crate::kit::component::{condition, name, workflow_address};
+use crate::kit::listing::filter::Filter;
+use crate::kit::listing::in_words;
+use crate::kit::listing::list::{List, NO_CHILDREN};
+use crate::kit::payloads::AnyMessage as _;
+use crate::kit::values::Values;
+use crate::kit::view::{View, encoded};
+use crate::kit::words::{number, span_text, time};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::workflowservice::v1::{
     ListActivityExecutionsRequest, ListWorkflowExecutionsRequest, StartBatchOperationRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::condition::Conditions;
-use ui_kit::component::form::{Typed, buttons, hidden};
-use ui_kit::component::{condition, name, workflow_address};
-use ui_kit::listing::filter::Filter;
-use ui_kit::listing::in_words;
-use ui_kit::listing::list::{List, NO_CHILDREN};
-use ui_kit::payloads::AnyMessage as _;
-use ui_kit::values::Values;
-use ui_kit::view::{View, encoded};
-use ui_kit::words::{number, span_text, time};
 use uuid::Uuid;
 
 use super::operation::{effect, is_for, is_for_open, operation};
@@ -56,7 +56,7 @@ async fn try_start(view: &View, typed: &mut Typed) -> Result<Option<Response>, F
         let shown = selection.counted(shown.parse().unwrap_or_default());
         let text = match &*count {
             "" => format!("This affects {shown}. Type the number to confirm."),
-            count => format!("This affects {shown}, not {}.", prose::cut(count, 20)),
+            count => format!("This affects {shown}, not {}.", text::cut(count, 20)),
         };
         typed.wrong("count", text);
     }

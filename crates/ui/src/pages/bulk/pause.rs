@@ -1,15 +1,15 @@
 //! Pauses and unpauses workflows. The API has no batch operation for this, so the page calls it for each of them.
 
+use crate::kit::api::Failure;
+use crate::kit::component::failed_call::sentence;
+use crate::kit::component::{name, workflow_address};
+use crate::kit::listing::list::List;
+use crate::kit::view::View;
+use crate::kit::words::{counted, number};
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::stream::{StreamExt, iter};
 use maud::html;
 use proto::temporal::api::workflowservice::v1::ListWorkflowExecutionsRequest;
-use ui_kit::api::Failure;
-use ui_kit::component::failed_call::sentence;
-use ui_kit::component::{name, workflow_address};
-use ui_kit::listing::list::List;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number};
 use uuid::Uuid;
 
 use super::selection::Selection;
@@ -18,7 +18,7 @@ use crate::pages::action::Action;
 
 /// The visitor waits for the calls, so there cannot be many.
 const WORKFLOWS_MAX: i32 = 1000;
-/// So many calls are made at the same time.
+/// This many calls are made at the same time.
 const AT_ONCE: usize = 10;
 
 pub(super) async fn carry_out(

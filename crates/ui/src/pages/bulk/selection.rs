@@ -2,17 +2,17 @@
 
 use std::collections::HashMap;
 
+use crate::kit::api::Failure;
+use crate::kit::component::{condition, payload};
+use crate::kit::listing::STUCK;
+use crate::kit::listing::filter::{Filter, quoted};
+use crate::kit::values::{Values, as_submitted};
+use crate::kit::view::View;
+use crate::kit::words::{counted, number};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::workflowservice::v1::{
     CountActivityExecutionsRequest, CountWorkflowExecutionsRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::{condition, payload};
-use ui_kit::listing::STUCK;
-use ui_kit::listing::filter::{Filter, quoted};
-use ui_kit::values::{Values, as_submitted};
-use ui_kit::view::View;
-use ui_kit::words::{counted, number};
 
 /// The names of the kinds of executions, as the address has them.
 pub(crate) const WORKFLOWS: &str = "workflows";

@@ -1,12 +1,12 @@
 //! What an address asks for, and the action of the API that does it.
 
+use crate::kit::api::Failure;
+use crate::kit::component::work_filter;
+use crate::kit::values::Values;
+use crate::kit::view::View;
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{BulkAction, FunctionRunStatus};
 use proto::steadfast::jobs::v1::JobState;
-use ui_kit::api::Failure;
-use ui_kit::component::work_filter;
-use ui_kit::values::Values;
-use ui_kit::view::View;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Act {

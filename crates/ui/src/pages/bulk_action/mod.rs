@@ -9,13 +9,13 @@ use axum::response::Response;
 
 pub(super) use self::act::Asked;
 pub(super) use self::page::{form, start};
+use crate::kit::account::WRITE;
+use crate::kit::api::Failure;
+pub(crate) use crate::kit::component::bulk_link::{for_jobs, for_runs};
+use crate::kit::values::Values;
+use crate::kit::view::View;
 use crate::pages::action::Action;
 use crate::routes::Routes;
-use ui_kit::account::WRITE;
-use ui_kit::api::Failure;
-pub(crate) use ui_kit::component::bulk_link::{for_jobs, for_runs};
-use ui_kit::values::Values;
-use ui_kit::view::View;
 
 /// The actions on jobs are among those of their queue's `/change`.
 pub(crate) fn routes() -> Routes {

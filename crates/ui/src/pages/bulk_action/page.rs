@@ -2,6 +2,13 @@
 
 use std::time::Duration;
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons, hidden, once, request_id};
+use crate::kit::component::{none, work_filter};
+use crate::kit::listing::{from_hex, to_hex};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{counted, number};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
@@ -11,13 +18,6 @@ use proto::steadfast::api::v1::{
 use proto::temporal::api::enums::v1::BatchOperationState;
 use proto::temporal::api::workflowservice::v1::DescribeBatchOperationRequest;
 use tokio::time::{sleep, timeout};
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons, hidden, once, request_id};
-use ui_kit::component::{none, work_filter};
-use ui_kit::listing::{from_hex, to_hex};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number};
 
 use super::act::{Act, Asked};
 use super::words::{effect, is_final, list_address, noun, selection, source_address, table, title};
@@ -25,11 +25,11 @@ use crate::frame::{Page, Place};
 
 /// The page counts no further when it has had this [`View::cost`]. With one more call, it still comes within 200 ms.
 const COST_MAX: f64 = 120.0;
-/// The answer to the form waits for the end of an action on at most so many.
+/// The answer to the form waits for the end of an action on at most this many.
 const SMALL: i64 = 100;
-const PATIENCE: Duration = Duration::from_secs(3);
+const FORM_TIMEOUT: Duration = Duration::from_secs(3);
 /// A script that posts the form without a preview expects that all is done when it gets the answer.
-const PATIENCE_OF_SCRIPTS: Duration = Duration::from_secs(20);
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A link must neither fill in the form, nor name a batch operation that exists.
 pub(crate) async fn form(view: &View, asked: Asked) -> Result<Response, Failure> {
@@ -54,12 +54,12 @@ pub(crate) async fn start(view: &View, asked: Asked) -> Result<Response, Failure
         typed.refused(&failure);
         return show(view, &asked, &typed).await;
     }
-    let patience = match typed.parsed::<i64>("shown") {
+    let wait_max = match typed.parsed::<i64>("shown") {
         Some(shown) if shown > SMALL => Duration::ZERO,
-        Some(_) => PATIENCE,
-        None => PATIENCE_OF_SCRIPTS,
+        Some(_) => FORM_TIMEOUT,
+        None => SCRIPT_TIMEOUT,
     };
-    let _ = timeout(patience, until_it_ends(view, &job_id)).await;
+    let _ = timeout(wait_max, until_it_ends(view, &job_id)).await;
     Ok(Redirect::to(&view.link(["batch-operations", &job_id])).into_response())
 }
 
@@ -99,14 +99,14 @@ async fn count(
 }
 
 /// The events that a pause holds back have no runs yet, so only a cancellation reaches them.
-async fn backlogs(view: &View, asked: &Asked, action: &BulkAction) -> Markup {
+async fn backlogs(view: &View, asked: &Asked, action: &BulkAction) -> Result<Markup, Failure> {
     if asked.act != Act::Cancel || action.only_stuck || !action.ids.is_empty() {
-        return html! {};
+        return Ok(html! {});
     }
     let request = ListFunctionsRequest { namespace: view.namespace.clone(), includes_counts: true };
-    let mut functions = view.call(request).await.unwrap_or_default().functions;
+    let mut functions = view.call(request).await?.functions;
     functions.retain(|it| action.function_id.is_empty() || it.id == action.function_id);
-    html! {
+    Ok(html! {
         @for function in &functions {
             @if let Some(held) = function.held_back.filter(|held| held.paused > 0) {
                 p {
@@ -115,12 +115,12 @@ async fn backlogs(view: &View, asked: &Asked, action: &BulkAction) -> Markup {
                 }
             }
         }
-    }
+    })
 }
 
 async fn show(view: &View, asked: &Asked, typed: &Typed) -> Result<Response, Failure> {
     let (action, path) = (asked.action(view)?, asked.path(view));
-    let backlogs = backlogs(view, asked, &action).await;
+    let backlogs = backlogs(view, asked, &action).await?;
     let preview = match work_filter::is_readable(view, &asked.values) {
         true => Some(count(view, &action, asked.values.get("page")).await?),
         false => None,
@@ -134,7 +134,7 @@ async fn show(view: &View, asked: &Asked, typed: &Typed) -> Result<Response, Fai
         false => (Place::Functions, &*action.function_id),
     };
     let main = html! {
-        p.crumb { a href=(source_address(view, &action)) { (prose::cut(source, 100)) } }
+        p.crumb { a href=(source_address(view, &action)) { (text::cut(source, 100)) } }
         div.flow id="preview" data-load=[more.as_deref()] {
             h1 { (heading) "?" }
             p id="selection" { (selection(view, &action)) }

@@ -1,13 +1,13 @@
 //! A bulk action in words, for its confirmation and for its progress.
 
+use crate::kit::component::{name, work_filter};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{counted, time};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{BulkAction, BulkTarget, FunctionRunStatus};
 use proto::steadfast::jobs::v1::JobState;
-use ui_kit::component::{name, work_filter};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{counted, time};
 
 fn is_about_jobs(action: &BulkAction) -> bool {
     !action.job_queue.is_empty()

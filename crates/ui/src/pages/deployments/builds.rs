@@ -1,5 +1,13 @@
 //! The builds of deployments: their share of new workflows, and whether their workers are still needed.
 
+use crate::kit::component::chart::{bar, fine};
+use crate::kit::component::name;
+use crate::kit::component::workflows_address;
+use crate::kit::listing::count;
+use crate::kit::listing::filter::quoted;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{number, time};
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use maud::{Markup, html};
@@ -7,14 +15,6 @@ use proto::temporal::api::deployment::v1::worker_deployment_info::WorkerDeployme
 use proto::temporal::api::deployment::v1::{RoutingConfig, WorkerDeploymentVersion};
 use proto::temporal::api::enums::v1::WorkerDeploymentVersionStatus as Status;
 use proto::temporal::api::workflowservice::v1::DescribeWorkerDeploymentResponse;
-use ui_kit::component::chart::{bar, fine};
-use ui_kit::component::name;
-use ui_kit::component::workflows_address;
-use ui_kit::listing::count;
-use ui_kit::listing::filter::quoted;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{number, time};
 
 /// How many old builds of a deployment a list shows.
 const OLD_MAX: usize = 3;

@@ -1,5 +1,9 @@
 //! Actions on a deployment. The page shows the effect first.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::listing::{from_hex, to_hex};
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::temporal::api::deployment::v1::WorkerDeploymentVersion;
@@ -7,10 +11,6 @@ use proto::temporal::api::workflowservice::v1::{
     DeleteWorkerDeploymentRequest, DeleteWorkerDeploymentVersionRequest,
     SetWorkerDeploymentCurrentVersionRequest, SetWorkerDeploymentRampingVersionRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::listing::{from_hex, to_hex};
-use ui_kit::view::View;
 
 use super::builds::{Actions, Build, percent, table};
 use super::describe;
@@ -121,7 +121,7 @@ pub(super) async fn change(view: View, mut typed: Typed) -> Result<Response, Fai
     let name = view.part(3);
     let Some(action) = Action::read(typed.get("do")) else { return show(view, typed).await };
     let percentage = typed.read("percentage", "This must be between 0 and 100.", |text| {
-        prose::typed::percent::<f32>(text).filter(|percentage| (0.0..=100.0).contains(percentage))
+        text::typed::percent::<f32>(text).filter(|percentage| (0.0..=100.0).contains(percentage))
     });
     if typed.is_fine()
         && let Err(failure) = apply(&view, action, &name, percentage, &typed).await

@@ -14,16 +14,16 @@ use proto::temporal::api::workflowservice::v1::{
 
 pub(crate) use self::builds::{Actions, Build, table};
 use crate::frame::{Page, Place};
+use crate::kit::account::{READ, WRITE};
+use crate::kit::api::Failure;
+use crate::kit::component::form::Typed;
+use crate::kit::component::{address, level_icon, none, text};
+use crate::kit::listing::{from_hex, next_page};
+use crate::kit::view::View;
+use crate::kit::words::time;
 use crate::pages::failed_call::not_found;
 use crate::routes::Routes;
-use prose::mistyped::similar;
-use ui_kit::account::{READ, WRITE};
-use ui_kit::api::Failure;
-use ui_kit::component::form::Typed;
-use ui_kit::component::{address, level_icon, none, text};
-use ui_kit::listing::{from_hex, next_page};
-use ui_kit::view::View;
-use ui_kit::words::time;
+use text::mistyped::similar;
 
 const PAGE_SIZE: i32 = 20;
 

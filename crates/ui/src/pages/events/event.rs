@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use crate::kit::api::Failure;
+use crate::kit::component::payload::{self, Room};
+use crate::kit::component::{coloured_icon, copy, name};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::time;
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{DescribeEventRequest, Event};
 use serde_json::value::RawValue;
-use ui_kit::api::Failure;
-use ui_kit::component::payload::{self, Room};
-use ui_kit::component::{coloured_icon, copy, name};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::time;
 
 use super::outcome;
 use crate::frame::{Page, Place};
@@ -57,7 +57,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         section id="outcomes" data-live { h2 { "What it did" } (outcome::all(&view, &event)) }
         (payload::figures("Event", &[json], &format!("{events}/{}?download=event", event.id), &Room::new(DATA_BYTES)))
     };
-    Ok(Page::new(Place::Events, prose::cut(&event.name, 100), main).show(&view).await)
+    Ok(Page::new(Place::Events, text::cut(&event.name, 100), main).show(&view).await)
 }
 
 /// A sender that writes `payload` or `Data` has most likely meant `data`.

@@ -1,22 +1,22 @@
 //! The latest events of a namespace, with a search.
 
+use crate::kit::api::Failure;
+use crate::kit::component::first_steps::{FirstSteps, Template};
+use crate::kit::component::form::Typed;
+use crate::kit::component::{coloured_icon, name, none, work_filter};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{time, wire_time};
 use axum::response::Response;
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Event, ListEventsRequest, ListEventsResponse, WorkFilter};
-use ui_kit::api::Failure;
-use ui_kit::component::first_steps::{FirstSteps, Template};
-use ui_kit::component::form::Typed;
-use ui_kit::component::{coloured_icon, name, none, work_filter};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{time, wire_time};
 
 use super::{event, outcome};
 use crate::frame::{Page, Place};
 
 const ROWS: i32 = 50;
-/// One call searches a limited number of events. The page makes so many calls at most, as far as it has the time.
+/// One call searches a limited number of events. The page makes this many calls at most, as far as it has the time.
 const SEARCHES_MAX: usize = 10;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
@@ -172,7 +172,7 @@ fn row(view: &View, event: &Event) -> Markup {
             td.nw { @if let Some(time) = time(event.receive_time.as_ref()) { (view.when(time)) } }
             td { a href=(view.link(["events", &event.id])) { b { (name::shown(&event.name, 100)) } } }
             td.all.soft {
-                code { (prose::cut(&event::data(event).unwrap_or_else(|| "…".to_owned()), 80)) }
+                code { (text::cut(&event::data(event).unwrap_or_else(|| "…".to_owned()), 80)) }
                 @if let Some(field) = event.unknown_fields.first() { " " (coloured_icon("s-stuck", "is-warn")) " unknown field " code { (name::shown(field, 40)) } }
             }
             td.all { (outcome::first(view, event)) }

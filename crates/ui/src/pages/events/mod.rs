@@ -6,7 +6,7 @@ mod outcome;
 mod rules;
 mod send;
 
-use ui_kit::account::{READ, WRITE};
+use crate::kit::account::{READ, WRITE};
 
 use crate::routes::Routes;
 

@@ -1,14 +1,14 @@
 //! What an event has done, in words.
 
+use crate::kit::component::{Style, coloured_icon, name, style, workflow_address};
+use crate::kit::view::View;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::event_outcome::Kind;
 use proto::steadfast::api::v1::{Condition, Event, EventOutcome};
-use ui_kit::component::{Look, coloured_icon, look, name, workflow_address};
-use ui_kit::view::View;
 
-use crate::pages::functions::look_of;
+use crate::pages::functions::style_of;
 
-/// A row of a list has room for so many.
+/// A row of a list has room for this many.
 const IN_A_ROW: usize = 3;
 
 pub(super) fn all(view: &View, event: &Event) -> Markup {
@@ -38,9 +38,9 @@ fn rest(event: &Event, shown: usize) -> Markup {
 }
 
 fn shown(view: &View, outcome: &EventOutcome) -> Markup {
-    let said = |condition, word| Look { word, ..look(condition) };
-    let look = match outcome.kind() {
-        Kind::Unspecified | Kind::Started => look_of(outcome.run_status(), outcome.is_run_stuck),
+    let said = |condition, word| Style { word, ..style(condition) };
+    let style = match outcome.kind() {
+        Kind::Unspecified | Kind::Started => style_of(outcome.run_status(), outcome.is_run_stuck),
         Kind::Resumed => said(Condition::ContinuedAsNew, "Resumed"),
         Kind::Canceled => said(Condition::Canceled, "Canceled by it"),
         Kind::Held => said(Condition::Waiting, "Held back"),
@@ -56,8 +56,8 @@ fn shown(view: &View, outcome: &EventOutcome) -> Markup {
         (true, true) => (view.link(["functions", function_id]), function_id),
     };
     html! {
-        (coloured_icon(look.icon, look.class)) " "
+        (coloured_icon(style.icon, style.class)) " "
         @if !receiver.is_empty() { a href=(address) { (name::shown(receiver, 100)) } " " }
-        span.soft { (look.word) @if !detail.is_empty() { ": " (prose::cut(detail, 300)) } }
+        span.soft { (style.word) @if !detail.is_empty() { ": " (text::cut(detail, 300)) } }
     }
 }

@@ -1,15 +1,15 @@
 //! The rules by which events start and signal workflows.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::{name, none};
+use crate::kit::values::Values;
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     DeleteEventRuleRequest, EventRule, ListEventRulesRequest, SetEventRuleRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::{name, none};
-use ui_kit::values::Values;
-use ui_kit::view::View;
 
 use crate::frame::{Page, Place};
 
@@ -36,7 +36,7 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
 
 fn row(path: &str, rule: &EventRule) -> Markup {
     let address = |verb| Values::of([("name", &*rule.name)]).after(&format!("{path}/{verb}"));
-    let code = |text| html! { code { (prose::cut(text, 200)) } };
+    let code = |text| html! { code { (text::cut(text, 200)) } };
     html! {
         tr {
             td.all { b { (name::shown(&rule.name, 200)) } }

@@ -1,14 +1,14 @@
 //! The form that sends an event: to all that listen, or to one function.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons, once, request_id};
+use crate::kit::component::name;
+use crate::kit::values::Values;
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::steadfast::api::v1::SendEventsRequest;
 use serde_json::json;
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons, once, request_id};
-use ui_kit::component::name;
-use ui_kit::values::Values;
-use ui_kit::view::View;
 
 use super::event;
 use crate::frame::{Page, Place};

@@ -1,10 +1,10 @@
 //! Links for the ids that a page finds in data.
 
+use crate::kit::component::name;
+use crate::kit::view::View;
 use futures_util::future::join_all;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{FindWorkRequest, FoundWork, WorkKind};
-use ui_kit::component::name;
-use ui_kit::view::View;
 
 use super::results::{self, address, is_counter, noun};
 

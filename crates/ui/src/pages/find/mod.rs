@@ -4,7 +4,7 @@ mod links;
 mod page;
 mod results;
 
-use ui_kit::account::READ;
+use crate::kit::account::READ;
 
 use crate::routes::Routes;
 

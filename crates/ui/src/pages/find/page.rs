@@ -1,19 +1,19 @@
 //! Where a search leads, and the page with its results.
 
+use crate::kit::api::Failure;
+use crate::kit::component::{name, none, work_filter, workflows_address};
+use crate::kit::listing::filter::looks_like_filter;
+use crate::kit::listing::{from_hex, to_hex};
+use crate::kit::values::Values;
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{FindWorkRequest, FindWorkResponse, SearchProgress};
-use ui_kit::api::Failure;
-use ui_kit::component::{name, none, work_filter, workflows_address};
-use ui_kit::listing::filter::looks_like_filter;
-use ui_kit::listing::{from_hex, to_hex};
-use ui_kit::values::Values;
-use ui_kit::view::View;
 
 use super::results::{self, address, is_counter};
 use crate::frame::{Page, Place};
 
-/// For so many job queues, the page offers a search in the data.
+/// For this many job queues, the page offers a search in the data.
 const QUEUES_MAX: usize = 12;
 
 fn request(view: &View, text: &str) -> FindWorkRequest {
@@ -107,7 +107,7 @@ async fn page(view: &View, text: &str, content: Markup) -> Response {
         (content)
     };
     let title =
-        if text.is_empty() { "Find".to_owned() } else { format!("Find {}", prose::cut(text, 60)) };
+        if text.is_empty() { "Find".to_owned() } else { format!("Find {}", text::cut(text, 60)) };
     Page::new(Place::Find, title, main).show(view).await
 }
 

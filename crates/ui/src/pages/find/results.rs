@@ -1,13 +1,13 @@
 //! The results of a search, by kind.
 
+use crate::kit::component::condition::{self, Conditions};
+use crate::kit::component::{name, st, style, workflow_address};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::time;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, FoundWork, WorkKind};
 use proto::temporal::api::common::v1::WorkflowExecution;
-use ui_kit::component::condition::{self, Conditions};
-use ui_kit::component::{look, name, st, workflow_address};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::time;
 
 /// Each kind with its heading and with what one of it is called. Those of which there are few come first.
 const KINDS: [(WorkKind, &str, &str); 11] = [
@@ -37,7 +37,7 @@ pub(super) fn is_counter(work: &FoundWork) -> bool {
 
 /// Whether the text has found a run by its run id. It need not be the latest run of its id then.
 fn is_by_run_id(work: &FoundWork, text: &str) -> bool {
-    !work.run_id.is_empty() && !prose::search::Needle::new(text).is_in(&work.id)
+    !work.run_id.is_empty() && !text::search::Needle::new(text).is_in(&work.id)
 }
 
 /// The page of what a search for `text` has found.
@@ -64,7 +64,7 @@ pub(super) fn address(view: &View, work: &FoundWork, text: &str) -> String {
 
 /// The state as all pages show it. Nothing if it has none.
 pub(super) fn state(work: &FoundWork, conditions: Option<&Conditions>) -> Markup {
-    let waiting = |word| st(&look(Condition::Waiting), word);
+    let waiting = |word| st(&style(Condition::Waiting), word);
     match (work.state.as_str(), conditions) {
         ("", _) => html! {},
         ("running", Some(conditions)) if work.kind() == WorkKind::Workflow => {
@@ -74,7 +74,7 @@ pub(super) fn state(work: &FoundWork, conditions: Option<&Conditions>) -> Markup
         ("prioritized", _) => waiting("Prioritized"),
         ("delayed", _) => waiting("Delayed"),
         ("waiting children", _) => waiting("Waiting for children"),
-        ("active", _) => st(&look(Condition::Running), "Active"),
+        ("active", _) => st(&style(Condition::Running), "Active"),
         ("retrying", _) => condition::shown(Condition::Retrying),
         ("stuck", _) => condition::shown(Condition::Stuck),
         (status, _) => condition::shown(condition::of_status(&status.replace(' ', ""))),

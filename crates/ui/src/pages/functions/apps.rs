@@ -1,11 +1,11 @@
 //! The forms that add, sync and remove an app.
 
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::name;
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::steadfast::api::v1::{DeleteAppRequest, SyncAppRequest};
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::name;
-use ui_kit::view::View;
 
 use crate::frame::{Page, Place};
 

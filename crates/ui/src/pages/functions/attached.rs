@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use crate::kit::component::{Style, name, st, style};
+use crate::kit::view::View;
+use crate::kit::words::{span_between, time};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, DeferredFunction, FunctionRun, FunctionSpan};
-use ui_kit::component::{Look, look, name, st};
-use ui_kit::view::View;
-use ui_kit::words::{span_between, time};
 
-/// Each table shows the first so many rows. The API has all.
+/// Each table shows the first this many rows. The API has all.
 const ROWS_MAX: usize = 50;
 const VALUES_CHARACTERS: usize = 1000;
 const ATTRIBUTES_CHARACTERS: usize = 300;
@@ -48,7 +48,7 @@ pub(super) fn sections(view: &View, run: &FunctionRun) -> Markup {
                     tr {
                         td.all { (steps.name(&entry.step_id)) @if !entry.span_id.is_empty() { " " span.soft { "span " (entry.span_id) } } }
                         td.all { (name::shown(&entry.kind, 100)) }
-                        td.all { code { (prose::cut(&entry.values_json, VALUES_CHARACTERS)) } }
+                        td.all { code { (text::cut(&entry.values_json, VALUES_CHARACTERS)) } }
                     }
                 } }
             }
@@ -77,7 +77,7 @@ fn deferred_row(view: &View, deferred: &DeferredFunction) -> Markup {
     let function = name::shown(&deferred.function_id, 100);
     html! {
         tr {
-            td { (st(&Look { word, ..look(condition) }, word)) }
+            td { (st(&Style { word, ..style(condition) }, word)) }
             td.all { b { (name::shown(&deferred.name, 100)) } " " span.soft { (deferred.refusal) } }
             td.all { @if deferred.event_id.is_empty() { (function) } @else { a href=(view.link(["events", &deferred.event_id])) { (function) } } }
         }
@@ -85,14 +85,14 @@ fn deferred_row(view: &View, deferred: &DeferredFunction) -> Markup {
 }
 
 fn span_row(steps: &Steps<'_>, span: &FunctionSpan) -> Markup {
-    let look = look(if span.has_failed { Condition::Failed } else { Condition::Completed });
+    let style = style(if span.has_failed { Condition::Failed } else { Condition::Completed });
     let times = time(span.start_time.as_ref()).zip(time(span.end_time.as_ref()));
     html! {
         tr {
-            td { (st(&look, look.word)) }
-            td.all { b { (name::shown(&span.name, 100)) } " " span.soft { (prose::cut(&span.status_message, 200)) } }
+            td { (st(&style, style.word)) }
+            td.all { b { (name::shown(&span.name, 100)) } " " span.soft { (text::cut(&span.status_message, 200)) } }
             td.all { (steps.name(&span.step_id)) @if span.attempt > 0 { " " span.soft { "attempt " (span.attempt.saturating_add(1)) } } }
-            td.all { code { (prose::cut(&span.attributes_json, ATTRIBUTES_CHARACTERS)) } }
+            td.all { code { (text::cut(&span.attributes_json, ATTRIBUTES_CHARACTERS)) } }
             td.r.nw { @if let Some((began, ended)) = times { (span_between(began, ended)) } }
         }
     }

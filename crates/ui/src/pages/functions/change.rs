@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
+use crate::kit::component::form::{Typed, buttons, once, request_id};
+use crate::kit::component::name;
+use crate::kit::view::View;
+use crate::kit::words::counted;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     CancelFunctionRunRequest, Cancellation, CreateCancellationRequest, Function, FunctionStep,
     PauseFunctionRequest, RerunFunctionRequest, ResumeFunctionRequest,
 };
-use ui_kit::component::form::{Typed, buttons, once, request_id};
-use ui_kit::component::name;
-use ui_kit::view::View;
-use ui_kit::words::counted;
 
 use super::{list, run, step};
 use crate::frame::{Page, Place};
@@ -67,7 +67,7 @@ pub(super) async fn confirm_rerun(view: View, typed: Typed) -> Response {
         !step.id.is_empty() && (number + CHOICES_MAX > steps.len() || step.id == typed.raw("step"))
     };
     let choices = (1..).zip(&steps).filter(is_offered).map(|(number, step)| {
-        (step.id.clone(), format!("Step {number}: {}", prose::cut(&step.name, 80)))
+        (step.id.clone(), format!("Step {number}: {}", text::cut(&step.name, 80)))
     });
     let choices = [(String::new(), "The beginning".to_owned())].into_iter().chain(choices);
     let body = html! {

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use crate::kit::component::payload::{self, Room};
+use crate::kit::component::{coloured_icon, name};
+use crate::kit::values::Values;
+use crate::kit::view::View;
 use maud::{Markup, html};
 use serde_json::Value;
 use serde_json::value::RawValue;
-use ui_kit::component::payload::{self, Room};
-use ui_kit::component::{coloured_icon, name};
-use ui_kit::values::Values;
-use ui_kit::view::View;
 
 use crate::pages::find;
 
@@ -69,7 +69,7 @@ impl<'d> Data<'d> {
                     }
                 } }
             } @else {
-                code { (prose::cut(json, self.room.take(MESSAGE_CHARACTERS, &payload::json(json)))) }
+                code { (text::cut(json, self.room.take(MESSAGE_CHARACTERS, &payload::json(json)))) }
             }
         }
     }
@@ -85,7 +85,7 @@ impl<'d> Data<'d> {
             span.lines { (name::shown(&message, self.room.take(MESSAGE_CHARACTERS, &payload::json(&message)))) }
             @if let Some(stack) = stack {
                 @let shown = self.room.take(PART_BYTES, &payload::json(stack));
-                details open[is_open] { summary.soft { "Stack trace" } pre tabindex="0" { (prose::cut(stack, shown)) } }
+                details open[is_open] { summary.soft { "Stack trace" } pre tabindex="0" { (text::cut(stack, shown)) } }
             }
         }
     }

@@ -1,16 +1,16 @@
 //! One function: whether something is wrong with it, its triggers, its flow control and its runs.
 
+use crate::kit::api::Failure;
+use crate::kit::component::{condition, name, work_filter};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::time;
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     Condition, ExplainExecutionRequest, Function, FunctionRunStatus as Status,
     ListFunctionRunsRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::{condition, name, work_filter};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::time;
 
 use super::list;
 use super::run::answer;
@@ -56,7 +56,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         @if work_filter::is_readable(&view, &values) { (actions(&view, &id, &runs, &values, function.is_some())) }
         (runs.table())
     };
-    Ok(Page::new(Place::Functions, prose::cut(&id, 100), main).show(&view).await)
+    Ok(Page::new(Place::Functions, text::cut(&id, 100), main).show(&view).await)
 }
 
 /// Each leads to a page that counts the runs before anything happens.
@@ -91,7 +91,8 @@ fn facts(view: &View, function: &Function) -> Markup {
     ];
     html! {
         @for (title, text) in all.iter().filter(|(_, text)| !text.is_empty()) {
-            p { span.soft { (title) ": " } (prose::cut(text, 1000)) }
+            p { span.soft { (title) ": " } (text::cut(text, 1000)) }
         }
+        @if !function.crons.is_empty() { p { a href=(view.link(["cron-functions", &function.id])) { "The last runs of its cron" } } }
     }
 }

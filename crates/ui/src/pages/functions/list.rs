@@ -1,17 +1,17 @@
 //! All functions of a namespace, with what their flow control holds back, and their apps.
 
+use crate::kit::api::Failure;
+use crate::kit::component::count::ago;
+use crate::kit::component::first_steps::{FirstSteps, Template};
+use crate::kit::component::{condition, name};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{counted, number, time};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     App, Condition, Function, HeldBack, ListFunctionsRequest, ListFunctionsResponse,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::count::ago;
-use ui_kit::component::first_steps::{FirstSteps, Template};
-use ui_kit::component::{condition, name};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number, time};
 
 use crate::frame::{Page, Place};
 
@@ -78,7 +78,7 @@ fn row(view: &View, function: &Function) -> Markup {
 }
 
 fn lines(lines: &[String]) -> Markup {
-    html! { @for line in lines { div { (prose::cut(line, 120)) } } }
+    html! { @for line in lines { div { (text::cut(line, 120)) } } }
 }
 
 pub(super) fn held_back(function: &Function) -> Vec<String> {
@@ -99,9 +99,9 @@ fn app_row(view: &View, app: &App) -> Markup {
         |verb, field, value| Values::of([(field, value)]).after(&view.link(["apps", verb]));
     html! {
         tr {
-            td.all { b { (name::shown(&app.name, 100)) } " " span.soft { (prose::cut(&app.version, 40)) } }
-            td.all { @if app.url.is_empty() { "Its workers connect to the server" } @else { code { (prose::cut(&app.url, 120)) } } }
-            td { (prose::cut(&app.sdk, 40)) }
+            td.all { b { (name::shown(&app.name, 100)) } " " span.soft { (text::cut(&app.version, 40)) } }
+            td.all { @if app.url.is_empty() { "Its workers connect to the server" } @else { code { (text::cut(&app.url, 120)) } } }
+            td { (text::cut(&app.sdk, 40)) }
             td {
                 @if !app.signing_key.is_empty() { "signed with " (name::shown(&app.signing_key, 60)) }
                 @else if !app.url.is_empty() { "not signed" }

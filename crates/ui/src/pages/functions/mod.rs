@@ -12,8 +12,8 @@ mod step;
 mod timeline;
 
 pub(super) use self::data::mentioned;
-pub(super) use self::runs::look_of;
-use ui_kit::account::{READ, WRITE};
+pub(super) use self::runs::style_of;
+use crate::kit::account::{READ, WRITE};
 
 use crate::routes::Routes;
 

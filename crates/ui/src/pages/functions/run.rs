@@ -1,5 +1,11 @@
 //! One run of a function: why it does not progress, its steps, and its result.
 
+use crate::kit::api::Failure;
+use crate::kit::component::problem::action_button;
+use crate::kit::component::{copy, name, payload, st, style, why};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{counted, time};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::function_step::Kind;
@@ -8,16 +14,10 @@ use proto::steadfast::api::v1::{
     FunctionRunStatus, StreamAddress,
 };
 use runbooks::Runbook;
-use ui_kit::api::Failure;
-use ui_kit::component::problem::action_button;
-use ui_kit::component::{copy, look, name, payload, st, why};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{counted, time};
 
 use super::attached;
 use super::data::{Data, mentioned, unwrapped};
-use super::runs::look_of;
+use super::runs::style_of;
 use super::timeline::Timeline;
 use crate::frame::{Page, Place};
 use crate::pages::streams::Streams;
@@ -61,8 +61,9 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let owner = StreamAddress { function_run_id: id.clone(), ..Default::default() };
     let (explained, mentions, streams) =
         tokio::join!(view.explain(about), mentions(&view, &run), Streams::of(&view, owner));
-    let look =
-        explained.as_ref().map_or(look_of(run.status(), run.is_stuck), |why| look(why.condition()));
+    let style = explained
+        .as_ref()
+        .map_or(style_of(run.status(), run.is_stuck), |why| style(why.condition()));
     let path = view.link(["function-runs", &id]);
     let data = Data::new(&path, &values);
     // These come first for the room on the page.
@@ -79,7 +80,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         div.flow id="run" data-live {
             div.row {
                 h1 { (name::shown(&run.function_id, 200)) " " span.id.soft { (run.id) } " " (copy(&run.id, "run id")) }
-                " " (st(&look, look.word))
+                " " (st(&style, style.word))
                 span.row.end {
                     @if run.status() == FunctionRunStatus::Running { a.btn href={ (path) "/cancel" } { "Cancel…" } }
                     @if !run.is_endpoint { a.btn href={ (path) "/rerun" } { "Run again…" } }
@@ -94,7 +95,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             (end)
         }
     };
-    let title = format!("{} · {}", look.word, prose::cut(&run.function_id, 100));
+    let title = format!("{} · {}", style.word, text::cut(&run.function_id, 100));
     Ok(Page::new(Place::Functions, title, main).show(&view).await)
 }
 

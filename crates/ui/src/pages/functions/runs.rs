@@ -1,19 +1,19 @@
 //! Lists of runs, with their filter: those of one function, of all, and of the durable endpoints.
 
+use crate::kit::api::Failure;
+use crate::kit::component::condition::of_status;
+use crate::kit::component::count::since;
+use crate::kit::component::{Style, icon, name, none, st, style, work_filter};
+use crate::kit::listing::{from_hex, to_hex};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{number, span_between, time};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     Condition, Function, FunctionRun, FunctionRunStatus as Status, ListFunctionRunsRequest,
     ListFunctionRunsResponse, WorkFilter,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::condition::of_status;
-use ui_kit::component::count::since;
-use ui_kit::component::{Look, icon, look, name, none, st, work_filter};
-use ui_kit::listing::{from_hex, to_hex};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{number, span_between, time};
 
 use super::list;
 use crate::frame::{Page, Place};
@@ -29,11 +29,13 @@ const TABS: [(Status, bool); 5] = [
 ];
 
 /// A list does not know whether an open run runs or waits.
-pub(crate) fn look_of(status: Status, is_stuck: bool) -> Look {
+pub(crate) fn style_of(status: Status, is_stuck: bool) -> Style {
     match status {
-        Status::Unspecified | Status::Running if is_stuck => look(Condition::Stuck),
-        Status::Unspecified | Status::Running => Look { word: "Open", ..look(Condition::Running) },
-        ended => look(of_status(ended.as_str_name())),
+        Status::Unspecified | Status::Running if is_stuck => style(Condition::Stuck),
+        Status::Unspecified | Status::Running => {
+            Style { word: "Open", ..style(Condition::Running) }
+        }
+        ended => style(of_status(ended.as_str_name())),
     }
 }
 
@@ -63,7 +65,7 @@ impl<'r> Runs<'r> {
             other => other.to_owned(),
         };
         let tab = TABS.into_iter().find(|(status, is_stuck)| {
-            look_of(*status, *is_stuck).word.eq_ignore_ascii_case(&asked)
+            style_of(*status, *is_stuck).word.eq_ignore_ascii_case(&asked)
         });
         let ((status, only_stuck), filter) =
             (tab.unwrap_or_default(), work_filter::read(view, values));
@@ -108,9 +110,9 @@ impl<'r> Runs<'r> {
             nav.tabs id="tabs" data-live aria-label="Status" {
                 a href=(to("")) aria-current=[self.tab.is_none().then_some("page")] { "All" }
                 @for (index, tab) in TABS.into_iter().enumerate() {
-                    @let look = look_of(tab.0, tab.1);
-                    a.(look.class) href=(to(look.word)) aria-current=[(self.tab == Some(tab)).then_some("page")] {
-                        (icon(look.icon)) " " (look.word)
+                    @let style = style_of(tab.0, tab.1);
+                    a.(style.class) href=(to(style.word)) aria-current=[(self.tab == Some(tab)).then_some("page")] {
+                        (icon(style.icon)) " " (style.word)
                         @if !self.is_filtered && !functions.is_empty() { " " (number(functions.iter().map(|it| counts(it)[index]).sum::<i64>())) }
                     }
                 }
@@ -167,19 +169,19 @@ impl<'r> Runs<'r> {
 }
 
 fn row(view: &View, run: &FunctionRun, has_name: bool) -> Markup {
-    let (look, created) =
-        (look_of(run.status(), run.is_stuck), time(run.create_time.as_ref()).unwrap_or(view.now));
+    let (style, created) =
+        (style_of(run.status(), run.is_stuck), time(run.create_time.as_ref()).unwrap_or(view.now));
     html! {
         tr {
-            td { (st(&look, look.word)) }
+            td { (st(&style, style.word)) }
             td.all {
-                @if has_name { div { b { (name::shown(&run.function_id, 100)) } " " span.soft { (prose::cut(&run.app, 100)) } } }
+                @if has_name { div { b { (name::shown(&run.function_id, 100)) } " " span.soft { (text::cut(&run.app, 100)) } } }
                 a.id href=(view.link(["function-runs", &run.id])) { (run.id) }
             }
             td.all {
                 @if !run.event_id.is_empty() {
                     a href=(view.link(["events", &run.event_id])) { (name::shown(&run.event_name, 100)) }
-                    " " code.soft { (prose::cut(&run.event_summary, 100)) }
+                    " " code.soft { (text::cut(&run.event_summary, 100)) }
                 }
             }
             td.all { (name::shown(&run.error, 160)) }

@@ -1,18 +1,18 @@
 //! The steps of a run as its timeline has them, and what one shows when it is opened.
 
+use crate::kit::component::count::until;
+use crate::kit::component::{icon, name};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{span_between, time};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::function_step::Kind;
 use proto::steadfast::api::v1::{Condition, FunctionAttempt, FunctionRun, FunctionStep};
-use ui_kit::component::count::until;
-use ui_kit::component::{icon, name};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{span_between, time};
 
 use super::data::{Data, unwrapped};
 
-/// From so many failed attempts on, a step is stuck.
+/// From this many failed attempts on, a step is stuck.
 const STUCK_AFTER: u32 = 5;
 
 /// The steps of a run. The attempts that belong to none of them make further ones: the step that still fails, and the code between the
@@ -125,7 +125,7 @@ fn purpose(view: &View, step: &FunctionStep) -> Markup {
     let target = name::shown(&step.target, 100);
     html! {
         (verb) " " @if link.is_empty() { (target) } @else { a href=(link) { (target) } }
-        @if !step.condition.is_empty() { ", if " code { (prose::cut(&step.condition, 300)) } } ". "
+        @if !step.condition.is_empty() { ", if " code { (text::cut(&step.condition, 300)) } } ". "
     }
 }
 

@@ -1,22 +1,22 @@
 //! The steps of a run and their attempts on a time axis, with the marks of a workflow's timeline.
 
+use crate::kit::component::chart::percent;
+use crate::kit::component::count::{since, until};
+use crate::kit::component::{icon, style};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{counted, number, span_between, time};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::function_step::Kind;
 use proto::steadfast::api::v1::{Condition, FunctionRun, FunctionStep};
-use ui_kit::component::chart::percent;
-use ui_kit::component::count::{since, until};
-use ui_kit::component::{icon, look};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number, span_between, time};
 
 use super::data::{Data, unwrapped};
 use super::step::{self, anchor, condition, next_attempt};
 use crate::pages::workflow::axis::{Axis, LabelKind};
 use crate::pages::workflow::timeline::{CROSS, HOURGLASS, bar, key_mark, mark};
 
-/// A page shows so many steps: the last ones, or those up to the parameter `until`.
+/// A page shows this many steps: the last ones, or those up to the parameter `until`.
 const STEPS_MAX: usize = 50;
 const NAME_CHARACTERS: usize = 100;
 const HINT_CHARACTERS: usize = 40;
@@ -127,7 +127,7 @@ impl Timeline<'_> {
         // A row has a colour only if somebody should look at it.
         let class =
             if matches!(condition, Condition::Retrying | Condition::Stuck | Condition::Failed) {
-                look(condition).class
+                style(condition).class
             } else {
                 ""
             };
@@ -149,10 +149,10 @@ impl Timeline<'_> {
                 summary {
                     span class={ "step-name " (class) } {
                         (icon(kind))
-                        span { b { (prose::cut(&step.name, NAME_CHARACTERS)) } " " small { (prose::cut(hint, HINT_CHARACTERS)) } }
+                        span { b { (text::cut(&step.name, NAME_CHARACTERS)) } " " small { (text::cut(hint, HINT_CHARACTERS)) } }
                         em { (self.word(step, condition)) }
                     }
-                    svg.track role="img" aria-label=(look(condition).word) { g { (self.track(axis, step, condition)) } }
+                    svg.track role="img" aria-label=(style(condition).word) { g { (self.track(axis, step, condition)) } }
                 }
                 div.step-in.flow { (step::detail(self.view, self.data, self.run, step)) }
             }
@@ -170,7 +170,7 @@ impl Timeline<'_> {
                 (Condition::Running, _) => { "running " (since(self.view, began)) },
                 (Condition::Canceled, _) => "left open",
                 (Condition::Waiting, _) if step.kind() == Kind::Sleep => (until(self.view, time(step.due_time.as_ref()).unwrap_or(began))),
-                _ => { (look(condition).word.to_lowercase()) @if step.failed_attempts > 1 { ", " (counted(step.failed_attempts.into(), "attempt")) } },
+                _ => { (style(condition).word.to_lowercase()) @if step.failed_attempts > 1 { ", " (counted(step.failed_attempts.into(), "attempt")) } },
             }
         }
     }
@@ -183,7 +183,7 @@ impl Timeline<'_> {
         );
         let due = time(step.due_time.as_ref())
             .filter(|_| step.end_time.is_none() && self.run.close_time.is_none());
-        let (look, next) = (look(condition), next_attempt(self.run, step));
+        let (style, next) = (style(condition), next_attempt(self.run, step));
         // Its last attempt began when that was due, or later.
         let last_began = step
             .attempts
@@ -201,10 +201,10 @@ impl Timeline<'_> {
             } @else if step.kind() == Kind::Sleep {
                 @let end = due.map_or(to, |due| axis.x(due));
                 line x1=(percent(from)) x2=(percent(end)) y1="16" y2="16" {}
-                (mark(end, "is-off", HOURGLASS, if step.end_time.is_some() { "" } else { "o" }, look.word))
+                (mark(end, "is-off", HOURGLASS, if step.end_time.is_some() { "" } else { "o" }, style.word))
             } @else if let Some(began) = last_began.filter(|began| *began <= to) {
                 @let is_work = matches!(step.kind(), Kind::Run | Kind::Fetch) && !step.is_kept;
-                (bar(began, to, &format!("{}{}", look.class, if is_work { "" } else { " o" }), look.word))
+                (bar(began, to, &format!("{}{}", style.class, if is_work { "" } else { " o" }), style.word))
                 @if step.has_failed { (mark(to, "is-bad", CROSS, "x", "")) }
                 @if let Some(due) = due { (mark(axis.x(due), "is-off", HOURGLASS, "o", &format!("Times out {}", self.view.when(due)))) }
             }

@@ -1,15 +1,16 @@
 //! The form that adds a job.
 
+use crate::kit::component::form::{Typed, buttons, once, request_id};
+use crate::kit::component::name;
+use crate::kit::view::View;
+use crate::kit::words::span;
 use axum::response::{IntoResponse, Redirect, Response};
+use client::JobQueue;
 use maud::html;
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Json, NewJob, outcome};
-use ui_kit::component::form::{Typed, buttons, once, request_id};
-use ui_kit::component::name;
-use ui_kit::view::View;
-use ui_kit::words::span;
 
-use super::calls::{self, job_address, queue_address, queue_name};
+use super::calls::{job_address, queue_address, queue_name, this_queue};
 use crate::frame::{Page, Place};
 
 pub(super) async fn form(view: View) -> Response {
@@ -43,9 +44,9 @@ pub(super) async fn add(view: View, mut typed: Typed) -> Response {
         ..NewJob::default()
     };
     if typed.is_fine() {
-        let added = calls::change(&view, &request_id(&typed), vec![Kind::Add(job)]).await;
-        match added.and_then(|mut outcomes| outcomes.pop().transpose()) {
-            Ok(Some(outcome::Kind::Added(job))) => {
+        let queue = JobQueue { session: request_id(&typed), ..this_queue(&view) };
+        match queue.change(Kind::Add(job)).await {
+            Ok(outcome::Kind::Added(job)) => {
                 return Redirect::to(&job_address(&view, &queue_name(&view), &job.id))
                     .into_response();
             }

@@ -1,12 +1,12 @@
 //! The attempts of a job, with their times, workers, errors and stack traces.
 
+use crate::kit::component::count::since;
+use crate::kit::component::{name, st, style};
+use crate::kit::view::View;
+use crate::kit::words::span_between;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::{FailedAttempt, Job, JobState};
-use ui_kit::component::count::since;
-use ui_kit::component::{look, name, st};
-use ui_kit::view::View;
-use ui_kit::words::span_between;
 
 use super::state::moment;
 
@@ -46,7 +46,7 @@ pub(super) fn attempts(view: &View, job: &Job) -> Markup {
     }
     let is_only = rows.is_empty();
     rows.extend(traces.take(EARLIER_MAX).enumerate().map(|(index, trace)| html! {
-        li { p { (st(&look(Condition::Failed), "An earlier attempt")) } (stack_trace(trace, is_only && index == 0)) }
+        li { p { (st(&style(Condition::Failed), "An earlier attempt")) } (stack_trace(trace, is_only && index == 0)) }
     }));
     html! {
         @if present.is_some() || !rows.is_empty() {
@@ -79,11 +79,11 @@ fn line(
 fn latest(view: &View, job: &Job, started: i64) -> Markup {
     let (state, took) = match job.finished_at {
         Some(end) => (
-            st(&look(Condition::Completed), "Completed"),
+            st(&style(Condition::Completed), "Completed"),
             html! { (span_between(moment(started), moment(end))) },
         ),
         None => (
-            st(&look(Condition::Running), "Active"),
+            st(&style(Condition::Running), "Active"),
             html! { "for " (since(view, moment(started))) },
         ),
     };
@@ -92,8 +92,8 @@ fn latest(view: &View, job: &Job, started: i64) -> Markup {
 
 fn failed(view: &View, failure: &FailedAttempt, trace: Option<&str>, is_last: bool) -> Markup {
     let state = match failure.error {
-        Some(_) => st(&look(Condition::Failed), "Failed"),
-        None => st(&look(Condition::Stuck), "Stalled"),
+        Some(_) => st(&style(Condition::Failed), "Failed"),
+        None => st(&style(Condition::Stuck), "Stalled"),
     };
     let took = html! { (span_between(moment(failure.started_at), moment(failure.ended_at))) };
     html! {
@@ -114,7 +114,7 @@ fn stack_trace(trace: &str, is_open: bool) -> Markup {
         details open[is_open] {
             summary.soft { "Stack trace" }
             pre tabindex="0" {
-                @for line in prose::cut(trace, TRACE_CHARS).split_inclusive('\n') { @if is_foreign(line) { i { (line) } } @else { (line) } }
+                @for line in text::cut(trace, TRACE_CHARS).split_inclusive('\n') { @if is_foreign(line) { i { (line) } } @else { (line) } }
             }
         }
     }

@@ -1,33 +1,21 @@
 //! The operations of job queues, for the queue in a page's address.
 
-use proto::steadfast::api::v1::{
-    ChangeJobsRequest, ExplainExecutionRequest, Explanation, ReadJobsRequest,
-};
-use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Batch, Clients, Nothing, Operation, Queue, outcome};
-use ui_kit::api::Failure;
-use ui_kit::view::View;
+use crate::kit::api::Failure;
+use crate::kit::view::View;
+use client::JobQueue;
+use proto::steadfast::api::v1::{ExplainExecutionRequest, Explanation};
+use proto::steadfast::jobs::v1::{Clients, Get, Job, Queue};
 
 /// The parts of a page's path.
 const QUEUE: usize = 3;
 pub(super) const JOB_ID: usize = 5;
 
-/// Reads, and takes the outcome out of this variant. With `in`, it reads another queue.
-macro_rules! read {
-    ($view:expr, in $queue:expr, $kind:expr => $outcome:ident) => {
-        match $crate::pages::job_queues::calls::read_any($view, $queue, $kind).await? {
-            proto::steadfast::jobs::v1::outcome::Kind::$outcome(found) => found,
-            _ => Default::default(),
-        }
-    };
-    ($view:expr, $kind:expr => $outcome:ident) => {
-        $crate::pages::job_queues::calls::read!($view, in &$crate::pages::job_queues::calls::queue_name($view), $kind => $outcome)
-    };
-}
-pub(super) use read;
-
 pub(super) fn queue_name(view: &View) -> String {
     view.part(QUEUE)
+}
+
+pub(super) fn this_queue(view: &View) -> JobQueue<'_, View> {
+    view.job_queue(&queue_name(view))
 }
 
 /// The address of the queue's page.
@@ -39,43 +27,29 @@ pub(super) fn job_address(view: &View, queue: &str, id: &str) -> String {
     view.link(["job-queues", queue, "jobs", id])
 }
 
-fn batch(queue: &str, session: &str, kinds: Vec<Kind>) -> Option<Batch> {
-    let operation = |(number, kind)| Operation {
-        queue: queue.to_owned(),
-        number,
-        is_repeat: false,
-        kind: Some(kind),
-    };
-    Some(Batch {
-        operations: (1..).zip(kinds).map(operation).collect(),
-        session: session.to_owned(),
-        ..Batch::default()
-    })
+pub(super) fn scheduler_address(view: &View, id: &str) -> String {
+    view.link(["job-queues", &queue_name(view), "schedulers", id])
 }
 
-fn unless_refused(outcome: Option<outcome::Kind>) -> Result<outcome::Kind, Failure> {
-    match outcome {
-        Some(outcome::Kind::Refusal(refusal)) => {
-            Err(Failure::new(Failure::FAILED_PRECONDITION, refusal.message))
-        }
-        outcome => Ok(outcome.unwrap_or(outcome::Kind::Done(Nothing {}))),
-    }
+pub(super) async fn job_of_page(view: &View, is_brief: bool) -> Result<Job, Failure> {
+    let missing =
+        || Failure::new(Failure::NOT_FOUND, "The queue has no such job. It may have been removed.");
+    this_queue(view).job(&view.part(JOB_ID), is_brief).await?.ok_or_else(missing)
 }
 
-pub(super) async fn read_any(
+/// Those of the jobs that exist, without their large parts.
+pub(crate) async fn brief_jobs(
     view: &View,
     queue: &str,
-    kind: Kind,
-) -> Result<outcome::Kind, Failure> {
-    let request =
-        ReadJobsRequest { namespace: view.namespace.clone(), batch: batch(queue, "", vec![kind]) };
-    unless_refused(view.call(request).await?.outcomes.pop().and_then(|outcome| outcome.kind))
+    ids: Vec<String>,
+) -> Result<Vec<Job>, Failure> {
+    Ok(view.job_queue(queue).get(Get { ids, is_brief: true }).await?.jobs)
 }
 
 /// The queue, and how many workers it has.
 pub(super) async fn describe(view: &View) -> Result<(Queue, usize), Failure> {
-    let queue: Queue = read!(view, Kind::Describe(Nothing {}) => Queue);
-    Ok((queue, workers_among(&read!(view, Kind::Clients(Nothing {}) => Clients))))
+    let queue = this_queue(view);
+    Ok((queue.describe().await?, workers_among(&queue.clients().await?)))
 }
 
 /// A script that waits for a job has not announced itself.
@@ -91,23 +65,4 @@ pub(super) async fn explain(view: &View, job_id: &str) -> Option<Explanation> {
         ..Default::default()
     };
     view.explain(about).await
-}
-
-/// Each operation succeeds or fails alone. With a `session`, the same changes take effect only once.
-pub(super) async fn change(
-    view: &View,
-    session: &str,
-    kinds: Vec<Kind>,
-) -> Result<Vec<Result<outcome::Kind, Failure>>, Failure> {
-    let request = ChangeJobsRequest {
-        namespace: view.namespace.clone(),
-        batch: batch(&queue_name(view), session, kinds),
-    };
-    Ok(view
-        .call(request)
-        .await?
-        .outcomes
-        .into_iter()
-        .map(|outcome| unless_refused(outcome.kind))
-        .collect())
 }

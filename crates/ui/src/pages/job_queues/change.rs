@@ -3,34 +3,35 @@
 
 use std::time::Duration;
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::name;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::counted;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    ChangeData, ConfigureGroup, FlowId, Get, JobId, Json, ListGroups, Nothing, Remove, Retry,
+    ChangeData, ConfigureGroup, FlowId, JobId, Json, ListGroups, Nothing, Remove, Retry,
     SchedulerId, outcome,
 };
 use tokio::time::{Instant, sleep};
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::name;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::counted;
 
-use super::calls::{self, queue_address, queue_name, read};
+use super::calls::{self, queue_address, queue_name, this_queue};
 use crate::frame::{Page, Place};
 use crate::pages::action::Action;
 use crate::pages::bulk_action::{self, Asked};
 
 /// How long the page waits for the removal of a large flow.
-const PATIENCE: Duration = Duration::from_secs(20);
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Change {
     Retry,
     Promote,
     Remove,
+    Terminate,
     EditData,
     RemoveScheduler,
     PauseGroup,
@@ -40,10 +41,11 @@ pub(super) enum Change {
 }
 
 impl Change {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Retry,
         Self::Promote,
         Self::Remove,
+        Self::Terminate,
         Self::EditData,
         Self::RemoveScheduler,
         Self::PauseGroup,
@@ -59,6 +61,7 @@ impl Change {
             Self::Retry => ("retry", "Retry", "A failed job waits for a worker again, and gets one more attempt."),
             Self::Promote => ("promote", "Promote", "A delayed job waits for a worker at once."),
             Self::Remove => ("remove", "Remove", "A job is removed with its data, its log and its children. This cannot be undone."),
+            Self::Terminate => ("terminate", "Terminate", "An active job fails for good, and keeps its log. Its worker loses the lock, but may go on until it notices that."),
             Self::EditData => ("change-data", "Change the data", "The next attempt gets the new data. An attempt that runs now keeps the old data."),
             Self::RemoveScheduler => ("remove-scheduler", "Remove the scheduler", "It adds no further job, and its delayed job is removed. An app that upserts it brings it back."),
             Self::PauseGroup => ("pause-group", "Pause the group", "No job of the group begins until somebody resumes it. Its active jobs and the other groups go on."),
@@ -76,7 +79,11 @@ impl Change {
     }
 
     fn class(self) -> &'static str {
-        if matches!(self, Self::Remove | Self::RemoveScheduler) { "kill" } else { "" }
+        if matches!(self, Self::Remove | Self::Terminate | Self::RemoveScheduler) {
+            "kill"
+        } else {
+            ""
+        }
     }
 
     /// The parameter that names what it changes.
@@ -105,7 +112,9 @@ impl Change {
     /// The page from which the visitor has come.
     fn back(self, view: &View, typed: &Typed) -> String {
         match self {
-            Self::EditData => calls::job_address(view, &queue_name(view), typed.raw("id")),
+            Self::EditData | Self::Terminate => {
+                calls::job_address(view, &queue_name(view), typed.raw("id"))
+            }
             Self::RemoveScheduler => queue_address(view) + "/schedulers",
             Self::PauseGroup | Self::ResumeGroup => queue_address(view) + "/groups",
             _ => queue_address(view),
@@ -126,8 +135,7 @@ pub(super) async fn form(view: View, values: Values) -> Result<Response, Failure
 }
 
 async fn data_of(view: &View, id: &str) -> Result<String, Failure> {
-    let get = Get { ids: vec![id.to_owned()], ..Get::default() };
-    let job = read!(view, Kind::Get(get) => Jobs).jobs.pop();
+    let job = this_queue(view).job(id, false).await?;
     let job = job.ok_or_else(|| Failure::new(Failure::NOT_FOUND, "the queue has no such job"))?;
     Ok(job.data.unwrap_or_default().text)
 }
@@ -198,7 +206,7 @@ async fn carry_out(view: &View, change: Change, typed: &mut Typed) -> Result<(),
             return change_jobs(view, typed, remove).await;
         }
         Change::EditData => {
-            match prose::typed::json(typed.get("data")).map(|text| text.into_owned()) {
+            match text::typed::json(typed.get("data")).map(|text| text.into_owned()) {
                 Ok(text) => Kind::ChangeData(ChangeData { id, data: Some(Json { text }) }),
                 Err(mistake) => {
                     typed.wrong("data", mistake.to_string());
@@ -206,12 +214,12 @@ async fn carry_out(view: &View, change: Change, typed: &mut Typed) -> Result<(),
                 }
             }
         }
+        Change::Terminate => Kind::Terminate(JobId { id }),
         Change::RemoveScheduler => Kind::RemoveScheduler(SchedulerId { id }),
         Change::PauseGroup | Change::ResumeGroup => {
             // The operation replaces all settings of the group.
             let list = ListGroups { id: Some(id.clone()), ..ListGroups::default() };
-            let limits =
-                read!(view, Kind::Groups(list) => Groups).groups.pop().and_then(|it| it.limits);
+            let limits = this_queue(view).groups(list).await?.groups.pop().and_then(|it| it.limits);
             Kind::ConfigureGroup(ConfigureGroup {
                 id,
                 limits,
@@ -221,8 +229,8 @@ async fn carry_out(view: &View, change: Change, typed: &mut Typed) -> Result<(),
         Change::Pause => Kind::Pause(Nothing {}),
         Change::Resume => Kind::Resume(Nothing {}),
     };
-    match calls::change(view, "", vec![operation]).await?.pop().transpose()? {
-        Some(outcome::Kind::Changed(changed)) if changed.count == 0 => {
+    match this_queue(view).change(operation).await? {
+        outcome::Kind::Changed(changed) if changed.count == 0 => {
             Err(Failure::new(Failure::NOT_FOUND, "the queue has no such scheduler"))
         }
         _ => Ok(()),
@@ -235,8 +243,8 @@ async fn change_jobs(
     operation: fn(String) -> Kind,
 ) -> Result<(), Failure> {
     let operations = typed.all("id").map(str::to_owned).map(operation).collect();
-    let mut outcomes = calls::change(view, "", operations).await?;
-    let end = Instant::now() + PATIENCE;
+    let mut outcomes = this_queue(view).change_all(operations).await?;
+    let end = Instant::now() + REMOVAL_TIMEOUT;
     for result in &mut outcomes {
         if let Ok(outcome::Kind::Changed(changed)) = result
             && let Some(id) = changed.flow.take()
@@ -259,7 +267,7 @@ async fn change_jobs(
 async fn await_removal(view: &View, id: String, end: Instant) -> Result<(), Failure> {
     let failure = |message: &str| Failure::new(Failure::FAILED_PRECONDITION, message.to_owned());
     while Instant::now() < end {
-        let state = read!(view, Kind::Flow(FlowId { id: id.clone() }) => Flow);
+        let state = this_queue(view).flow(FlowId { id: id.clone() }).await?;
         if state.is_done {
             let refusal = state.refused.into_iter().find_map(|refused| refused.refusal);
             return refusal.map_or(Ok(()), |refusal| Err(failure(&refusal.message)));

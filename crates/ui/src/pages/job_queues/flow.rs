@@ -2,26 +2,25 @@
 
 use std::collections::BTreeMap;
 
+use crate::kit::api::Failure;
+use crate::kit::component::{name, st, style};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::number;
 use futures_util::future::try_join_all;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
-use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Child, ChildState, Get, Job, JobState, ListChildren};
-use ui_kit::api::Failure;
-use ui_kit::component::{look, name, st};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::number;
+use proto::steadfast::jobs::v1::{Child, ChildState, Job, JobState, ListChildren};
 
-use super::calls::{job_address, queue_name, read};
-use super::state::{look_of_job, signed};
+use super::calls::{brief_jobs, job_address, queue_name};
+use super::state::{signed, style_of_job};
 
 const ANCESTORS_MAX: usize = 8;
 /// For how many parents the children are read.
 const PARENTS_MAX: usize = 12;
 /// How many children in one state are shown of the page's job, and of any other.
 const CHILDREN_MAX: (u32, u32) = (20, 5);
-/// No further parent is opened when the tree has so many jobs.
+/// No further parent is opened when the tree has this many jobs.
 const JOBS_MAX: usize = 100;
 
 struct Node {
@@ -71,12 +70,12 @@ impl Node {
 }
 
 async fn get(view: &View, queue: String, ids: Vec<String>) -> Result<(String, Vec<Job>), Failure> {
-    let jobs = read!(view, in &queue, Kind::Get(Get { ids, is_brief: true }) => Jobs).jobs;
+    let jobs = brief_jobs(view, &queue, ids).await?;
     Ok((queue, jobs))
 }
 
 async fn children(view: &View, queue: String, list: ListChildren) -> Result<Vec<Child>, Failure> {
-    Ok(read!(view, in &queue, Kind::Children(list) => Children).children)
+    Ok(view.job_queue(&queue).children(list).await?.children)
 }
 
 impl Tree {
@@ -226,16 +225,16 @@ fn line(node: &Node, address: &str, is_current: bool) -> Markup {
     let place = html! { " " span.soft { "in " (name::shown(&node.queue, 100)) } };
     let Some(job) = &node.job else {
         return html! {
-            (st(&look(Condition::Canceled), "Removed")) " " span.id { (name::id(&node.id, 100)) } (place)
+            (st(&style(Condition::Canceled), "Removed")) " " span.id { (name::id(&node.id, 100)) } (place)
             @if let Some(state) = node.as_child { span.soft { ", " (word(state)) } }
         };
     };
-    let look = look_of_job(job);
+    let style = style_of_job(job);
     html! {
-        (st(&look, look.word)) " "
+        (st(&style, style.word)) " "
         a href=(address) aria-current=[is_current.then_some("page")] { (name::shown(&job.name, 100)) " " span.id { (name::id(&job.id, 100)) } }
         (place)
-        @if let Some(error) = job.error.as_ref().filter(|_| job.state() != JobState::Completed) { " " span.c.(look.class) { (name::shown(error, 150)) } }
+        @if let Some(error) = job.error.as_ref().filter(|_| job.state() != JobState::Completed) { " " span.c.(style.class) { (name::shown(error, 150)) } }
         @if node.as_child == Some(ChildState::Ignored) { span.soft { ", ignored by its parent" } }
     }
 }

@@ -3,24 +3,23 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use crate::kit::api::Failure;
+use crate::kit::component::{name, none, st, style};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{number, span_text};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
-use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Group, Groups, ListGroups, Queue};
-use ui_kit::api::Failure;
-use ui_kit::component::{look, name, none, st};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{number, span_text};
 
-use super::calls::{describe, queue_address, queue_name, read};
+use super::calls::{describe, queue_address, queue_name, this_queue};
 use super::change::Change;
 use super::head::head;
 use super::state::{rate, signed};
 use crate::frame::{Page, Place};
 
-/// Of the groups in one answer, the page shows so many: those in which the most jobs wait.
+/// Of the groups in one answer, the page shows this many: those in which the most jobs wait.
 const ROWS: usize = 200;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
@@ -28,7 +27,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let (id, path) = (given("id"), queue_address(&view) + "/groups");
     let (queue, workers) = describe(&view).await?;
     let list = ListGroups { id: id.clone(), cursor: given("cursor") };
-    let Groups { mut groups, cursor } = read!(&view, Kind::Groups(list) => Groups);
+    let Groups { mut groups, cursor } = this_queue(&view).groups(list).await?;
     groups.sort_by_key(|group| Reverse(group.waiting));
     let skip = values.parsed("skip").unwrap_or(0_usize).min(groups.len());
     let more = match cursor {
@@ -57,7 +56,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     };
     Ok(Page::new(
         Place::JobQueues,
-        format!("Groups · {}", prose::cut(&queue_name(&view), 100)),
+        format!("Groups · {}", text::cut(&queue_name(&view), 100)),
         main,
     )
     .show(&view)
@@ -96,5 +95,5 @@ fn state(group: &Group) -> Markup {
         Group { waiting: 1.., .. } => (Condition::Waiting, "Waits for its turn".to_owned()),
         _ => (Condition::Waiting, "Idle".to_owned()),
     };
-    st(&look(condition), word)
+    st(&style(condition), word)
 }

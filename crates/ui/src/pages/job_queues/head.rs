@@ -1,13 +1,13 @@
 //! What the pages of one queue share: its name, its actions, and the links between them.
 
+use crate::kit::component::problem::action_button;
+use crate::kit::component::{name, why};
+use crate::kit::view::View;
+use crate::kit::words::number;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, Explanation};
 use proto::steadfast::jobs::v1::Queue;
 use runbooks::Runbook;
-use ui_kit::component::problem::action_button;
-use ui_kit::component::{name, why};
-use ui_kit::view::View;
-use ui_kit::words::number;
 
 use super::calls::{queue_address, queue_name};
 use super::change::Change;

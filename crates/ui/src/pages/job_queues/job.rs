@@ -2,41 +2,39 @@
 
 use std::time::Duration;
 
+use crate::kit::api::Failure;
+use crate::kit::component::payload::{self, Room};
+use crate::kit::component::{condition, copy, name, st, workflow_address};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{number, span_text};
 use axum::response::Response;
 use futures_util::future::join5;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, Explanation, StreamAddress};
-use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Get, Job, JobState, ListLogs, Logs};
+use proto::steadfast::jobs::v1::{Job, JobState};
 use serde_json::Value;
-use ui_kit::api::Failure;
-use ui_kit::component::payload::{self, Room};
-use ui_kit::component::{condition, copy, name, st, workflow_address};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number, span_text};
 
 use super::attempts::attempts;
-use super::calls::{JOB_ID, explain, job_address, queue_address, queue_name, read};
+use super::calls::{
+    JOB_ID, explain, job_address, job_of_page, queue_address, queue_name, scheduler_address,
+};
 use super::change::Change;
 use super::flow::Tree;
 use super::head::answer;
-use super::state::{look_of_job, moment, signed};
+use super::log::excerpt;
+use super::state::{moment, style_of_job};
 use crate::frame::{Page, Place};
 use crate::pages::find;
 use crate::pages::streams::Streams;
 
-const LINES: u32 = 100;
 const DATA_BYTES: usize = 16_000;
 /// How many texts of the data and the result are looked up as ids.
 const IDS_MAX: usize = 10;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
     let (view, id, name) = (&view, view.part(JOB_ID), queue_name(&view));
-    let missing =
-        || Failure::new(Failure::NOT_FOUND, "The queue has no such job. It may have been removed.");
-    let get = Get { ids: vec![id.clone()], is_brief: false };
-    let job: Job = read!(view, Kind::Get(get) => Jobs).jobs.pop().ok_or_else(missing)?;
+    let job = job_of_page(view, false).await?;
     let parts = [
         ("Data", &job.data),
         ("Progress", &job.progress),
@@ -56,7 +54,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let owner = StreamAddress { job_queue: name.clone(), job_id: id.clone(), ..Default::default() };
     let (tree, streams) = (Tree::read(view, &job, &values), Streams::of(view, owner));
     let (explained, logs, tree, links, streams) =
-        join5(explain(view, &id), read_log(view, &id), tree, links, streams).await;
+        join5(explain(view, &id), excerpt(view, &job), tree, links, streams).await;
     let (logs, tree, links) = (logs?, tree?, links.unwrap_or_default());
     let (room, path) = (Room::new(DATA_BYTES), job_address(view, &name, &id));
     let main = html! {
@@ -74,17 +72,11 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             @if !links.is_empty() {
                 p.row id="mentioned" { span.soft { "Named in its data or result:" } @for (_, link) in &links { span { (link) } } }
             }
-            @if logs.count > 0 { (log(&logs)) }
+            (logs)
         }
     };
-    let title = format!("{} · {}", look_of_job(&job).word, prose::cut(&id, 100));
+    let title = format!("{} · {}", style_of_job(&job).word, text::cut(&id, 100));
     Ok(Page::new(Place::JobQueues, title, main).show(view).await)
-}
-
-async fn read_log(view: &View, id: &str) -> Result<Logs, Failure> {
-    Ok(
-        read!(view, Kind::Logs(ListLogs { id: id.to_owned(), reverse: true, skip: 0, limit: LINES }) => Logs),
-    )
 }
 
 /// The first texts in its result and its data that are one word.
@@ -108,17 +100,17 @@ fn possible_ids(job: &Job) -> Vec<String> {
 }
 
 fn title(view: &View, job: &Job, condition: Option<Condition>) -> Markup {
-    let (look, id) = (look_of_job(job), Some(&*job.id));
+    let (style, id) = (style_of_job(job), Some(&*job.id));
     html! {
         div.row {
             h1 { (name::shown(&job.name, 200)) " " span.id.soft { "job " (name::id(&job.id, 300)) } " " (copy(&job.id, "job id")) }
-            " " (st(&look, look.word))
-            @if condition == Some(Condition::Stuck) && look.word != "Stuck" { (condition::shown(Condition::Stuck)) }
+            " " (st(&style, style.word))
+            @if condition == Some(Condition::Stuck) && style.word != "Stuck" { (condition::shown(Condition::Stuck)) }
             span.row.end {
                 @if job.state() == JobState::Failed { (Change::Retry.link(view, id)) }
                 @if job.state() == JobState::Delayed { (Change::Promote.link(view, id)) }
                 @if job.state() != JobState::Completed { (Change::EditData.link(view, id)) }
-                @if job.state() != JobState::Active { (Change::Remove.link(view, id)) }
+                @if job.state() != JobState::Active { (Change::Remove.link(view, id)) } @else { (Change::Terminate.link(view, id)) }
             }
         }
     }
@@ -144,7 +136,9 @@ fn facts(view: &View, job: &Job) -> Markup {
             }
             @if job.priority > 0 { (fact("Priority", html! { (number(job.priority.into())) })) }
             @if let Some(group) = &job.group { (fact("Group", of_queue("/groups", group))) }
-            @if let Some(scheduler) = &job.scheduler_id { (fact("Added by the scheduler", of_queue("/schedulers", scheduler))) }
+            @if let Some(scheduler) = &job.scheduler_id {
+                (fact("Added by the scheduler", html! { a href=(scheduler_address(view, scheduler)) { (name::shown(scheduler, 100)) } }))
+            }
             @if let Some(id) = &job.deduplication_id { (fact("Deduplication id", name::shown(id, 100))) }
             (workflows(view, job))
         }
@@ -166,15 +160,6 @@ fn workflows(view: &View, job: &Job) -> Markup {
             @let end = if then.also_on_failure { "ended" } else { "completed" };
             @let title = format!("Once {end}, it {} the workflow", if then.signal.is_some() { "signals" } else { "starts" });
             (fact(&title, link(workflow_address(view, &then.workflow_id, ""), &then.workflow_id)))
-        }
-    }
-}
-
-fn log(Logs { lines, count }: &Logs) -> Markup {
-    html! {
-        figure {
-            figcaption { b { "Log" } " " (counted(signed(*count), "line")) @if *count > lines.len() as u64 { ", the last " (lines.len()) } }
-            pre tabindex="0" { @for line in lines.iter().rev() { (prose::cut(line, 500)) "\n" } }
         }
     }
 }

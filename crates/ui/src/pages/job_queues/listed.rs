@@ -2,21 +2,20 @@
 
 use std::time::Duration;
 
+use crate::kit::api::Failure;
+use crate::kit::component::{name, st};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::wire_time;
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{SearchProgress, WorkFilter};
-use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Job, JobState, Jobs, List, Search};
 use tokio::time::Instant;
-use ui_kit::api::Failure;
-use ui_kit::component::{name, st};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::wire_time;
 
-use super::calls::{job_address, queue_address, queue_name, read};
+use super::calls::{job_address, queue_address, queue_name, this_queue};
 use super::change::Change;
-use super::state::{detail, look_of_job, moment, signed, when};
+use super::state::{detail, moment, signed, style_of_job, when};
 
 const ROWS: u32 = 50;
 /// After this time, a search answers with what it has.
@@ -40,7 +39,7 @@ pub(super) async fn list(
     if let Some(state) = state.filter(|_| *filter == WorkFilter::default()) {
         let reverse = matches!(state, JobState::Completed | JobState::Failed);
         let list = List { state: state.into(), reverse, limit: ROWS, cursor, ..List::default() };
-        let Jobs { jobs, cursor, .. } = read!(view, Kind::List(list) => Jobs);
+        let Jobs { jobs, cursor, .. } = this_queue(view).list(list).await?;
         return Ok(Listed { jobs, cursor, ..Listed::default() });
     }
     let progress = SearchProgress {
@@ -52,7 +51,7 @@ pub(super) async fn list(
     loop {
         let limit = ROWS.saturating_sub(listed.jobs.len().try_into().unwrap_or(ROWS));
         let search = Search { limit, cursor: listed.cursor.take(), ..search_of(filter, state) };
-        let found: Jobs = read!(view, Kind::Search(search) => Jobs);
+        let found = this_queue(view).search(search).await?;
         listed.progress = SearchProgress {
             examined: listed.progress.examined.saturating_add(signed(found.examined())),
             total: signed(found.total()),
@@ -100,10 +99,10 @@ pub(super) fn table(view: &View, jobs: &[Job], is_search: bool) -> Markup {
                 } }
                 tbody id="rows" data-live[!is_search] data-found[is_search] {
                     @for job in jobs {
-                        @let look = look_of_job(job);
+                        @let style = style_of_job(job);
                         tr {
-                            td { input type="checkbox" name="id" value=(job.id) aria-label={ "Select " (prose::cut(&job.id, 60)) }; }
-                            td { (st(&look, look.word)) }
+                            td { input type="checkbox" name="id" value=(job.id) aria-label={ "Select " (text::cut(&job.id, 60)) }; }
+                            td { (st(&style, style.word)) }
                             td.all { (job_link(view, &queue_name(view), job)) }
                             td.all { (detail(job)) }
                             td.r.nw { (when(view, job)) }

@@ -9,15 +9,17 @@ mod groups;
 mod head;
 mod job;
 mod listed;
+mod log;
 mod queue;
 mod queues;
 mod schedulers;
 mod state;
 mod workers;
 
+pub(crate) use self::calls::brief_jobs;
 pub(crate) use self::queues::all_queues;
-pub(crate) use self::schedulers::{recurrence, schedulers_of};
-use ui_kit::account::{READ, WRITE};
+pub(crate) use self::state::style_of_job;
+use crate::kit::account::{READ, WRITE};
 
 use crate::routes::Routes;
 
@@ -29,6 +31,9 @@ pub(crate) fn routes() -> Routes {
         .page("/namespaces/{namespace}/job-queues/{name}/schedulers", READ, schedulers::page)
         .page("/namespaces/{namespace}/job-queues/{name}/workers", READ, workers::page)
         .page("/namespaces/{namespace}/job-queues/{name}/jobs/{id}", READ, job::page)
+        .page("/namespaces/{namespace}/job-queues/{name}/jobs/{id}/log", READ, log::page)
+        .page("/namespaces/{namespace}/job-queues/{name}/jobs/{id}/log.json", READ, log::more)
+        .page("/namespaces/{namespace}/job-queues/{name}/jobs/{id}/log.txt", READ, log::download)
         .form(
             "/namespaces/{namespace}/job-queues/{name}/change",
             WRITE,

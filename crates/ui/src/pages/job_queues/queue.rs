@@ -1,22 +1,21 @@
 //! One job queue: what is wrong with it, its errors, and its jobs by state and filter.
 
+use crate::kit::api::Failure;
+use crate::kit::component::count::ago;
+use crate::kit::component::{icon, name, none, work_filter};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{counted, number};
 use axum::response::Response;
 use futures_util::future::join4;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Reason, WorkFilter};
-use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Errors, JobState, ListErrors, Queue};
-use ui_kit::api::Failure;
-use ui_kit::component::count::ago;
-use ui_kit::component::{icon, name, none, work_filter};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number};
 
-use super::calls::{describe, explain, queue_address, queue_name, read};
+use super::calls::{describe, explain, queue_address, queue_name, this_queue};
 use super::head::{answer, head};
 use super::listed::{Listed, list, table};
-use super::state::{STATES, count_of, look_of, moment, signed};
+use super::state::{STATES, count_of, moment, signed, style_of};
 use crate::frame::{Page, Place};
 use crate::pages::bulk_action::for_jobs;
 
@@ -58,11 +57,11 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             (results(view, &listed, &here, is_search))
         }
     };
-    Ok(Page::new(Place::JobQueues, prose::cut(&queue_name(view), 100), main).show(view).await)
+    Ok(Page::new(Place::JobQueues, text::cut(&queue_name(view), 100), main).show(view).await)
 }
 
 async fn read_errors(view: &View) -> Result<Errors, Failure> {
-    Ok(read!(view, Kind::Errors(ListErrors::default()) => Errors))
+    this_queue(view).errors(ListErrors::default()).await
 }
 
 /// The links keep the filter. The counts are those of all jobs.
@@ -71,9 +70,9 @@ fn tabs(path: &str, queue: &Queue, current: Option<JobState>, filter: &Values) -
         nav.tabs aria-label="State" id="counts" data-live {
             a href=(filter.after(path)) aria-current=[current.is_none().then_some("page")] { "Latest" }
             @for state in STATES.into_iter().filter(|state| current == Some(*state) || count_of(queue, *state) > 0) {
-                @let look = look_of(state);
-                a.(look.class) href=(filter.clone().with("state", state.word()).after(path)) aria-current=[(current == Some(state)).then_some("page")] {
-                    (icon(look.icon)) " " (look.word) " " (number(count_of(queue, state)))
+                @let style = style_of(state);
+                a.(style.class) href=(filter.clone().with("state", state.word()).after(path)) aria-current=[(current == Some(state)).then_some("page")] {
+                    (icon(style.icon)) " " (style.word) " " (number(count_of(queue, state)))
                 }
             }
         }

@@ -2,25 +2,24 @@
 
 use std::collections::BTreeSet;
 
+use crate::kit::api::Failure;
+use crate::kit::component::first_steps::{FirstSteps, Template};
+use crate::kit::component::name;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::number;
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Level, Problem, Reason};
-use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{JobState, ListPage, Queue, Queues};
-use ui_kit::api::Failure;
-use ui_kit::component::first_steps::{FirstSteps, Template};
-use ui_kit::component::name;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::number;
 
-use super::calls::read;
+use super::calls::this_queue;
 use super::state::count_of;
 use crate::frame::{Page, Place};
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
     let cursor = values.has("cursor").then(|| values.raw("cursor").to_owned());
-    let Queues { queues, cursor } = read!(&view, Kind::Queues(ListPage { cursor }) => Queues);
+    let Queues { queues, cursor } = this_queue(&view).queues(ListPage { cursor }).await?;
     let problems = view.known_problems().await.map_or(&[][..], |found| &found.problems);
     let problems_of =
         |queue: &Queue| Vec::from_iter(problems.iter().filter(|it| it.job_queue == queue.name));
@@ -47,7 +46,7 @@ pub(crate) async fn all_queues(view: &View) -> Result<Vec<Queue>, Failure> {
     let (mut all, mut after) = (Vec::new(), None);
     loop {
         let Queues { queues, cursor } =
-            read!(view, in "", Kind::Queues(ListPage { cursor: after }) => Queues);
+            view.job_queue("").queues(ListPage { cursor: after }).await?;
         all.extend(queues);
         after = cursor;
         if after.is_none() || all.len() >= QUEUES_MAX {
@@ -85,7 +84,8 @@ fn labels(problems: &[&Problem]) -> Vec<(&'static str, &'static str)> {
             Reason::JobsFailed => "jobs have failed",
             Reason::JobFails => "jobs keep failing",
             Reason::DeadFlow => "dead flow",
-            Reason::ScheduleMissedRuns => "scheduler stopped",
+            Reason::ScheduleMissedRuns => "scheduler overdue",
+            Reason::ScheduleActionFails => "scheduler failing",
             Reason::GroupLimit => "groups held back",
             Reason::RateLimit => "at its rate limit",
             Reason::ConcurrencyLimit => "at its concurrency limit",

@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
+use crate::kit::api::Failure;
+use crate::kit::component::{name, none, st, style};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{number, span_text};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
-use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{ListSchedulers, Outlook, Scheduler, Schedulers};
-use ui_kit::api::Failure;
-use ui_kit::component::{look, name, none, st};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{number, span_text};
 
-use super::calls::{describe, job_address, queue_address, queue_name, read};
+use super::calls::{
+    describe, job_address, queue_address, queue_name, scheduler_address, this_queue,
+};
 use super::change::Change;
 use super::head::head;
 use super::state::{moment, signed};
@@ -25,8 +26,14 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let given = |name| Some(values.raw(name).to_owned()).filter(|value| !value.is_empty());
     let (id, path) = (given("id"), queue_address(&view) + "/schedulers");
     let (queue, workers) = describe(&view).await?;
-    let list = ListSchedulers { id: id.clone(), cursor: given("cursor"), ..with_outlooks() };
-    let Schedulers { schedulers, cursor } = read!(&view, Kind::Schedulers(list) => Schedulers);
+    let list = ListSchedulers {
+        id: id.clone(),
+        cursor: given("cursor"),
+        limit: ROWS,
+        with_outlook: true,
+        ..ListSchedulers::default()
+    };
+    let Schedulers { schedulers, cursor } = this_queue(&view).schedulers(list).await?;
     let main = html! {
         (head(&view, &queue, workers, "schedulers"))
         @if schedulers.is_empty() {
@@ -42,39 +49,30 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     };
     Ok(Page::new(
         Place::JobQueues,
-        format!("Schedulers · {}", prose::cut(&queue_name(&view), 100)),
+        format!("Schedulers · {}", text::cut(&queue_name(&view), 100)),
         main,
     )
     .show(&view)
     .await)
 }
 
-fn with_outlooks() -> ListSchedulers {
-    ListSchedulers { limit: ROWS, with_outlook: true, ..ListSchedulers::default() }
-}
-
-/// The first schedulers of a queue by their next times, with their outlooks.
-pub(crate) async fn schedulers_of(view: &View, queue: &str) -> Result<Vec<Scheduler>, Failure> {
-    Ok(read!(view, in queue, Kind::Schedulers(with_outlooks()) => Schedulers).schedulers)
-}
-
 /// "every 5 min", or the pattern with its time zone.
-pub(crate) fn recurrence(scheduler: &Scheduler) -> String {
+fn recurrence(scheduler: &Scheduler) -> String {
     match (scheduler.every_ms, &scheduler.time_zone) {
         (Some(every), _) => {
-            format!("every {}", prose::duration::precise(Duration::from_millis(every)))
+            format!("every {}", text::duration::precise(Duration::from_millis(every)))
         }
         (None, Some(zone)) => {
-            format!("{} in {}", prose::cut(scheduler.pattern(), 100), prose::cut(zone, 100))
+            format!("{} in {}", text::cut(scheduler.pattern(), 100), text::cut(zone, 100))
         }
-        (None, None) => prose::cut(scheduler.pattern(), 100),
+        (None, None) => text::cut(scheduler.pattern(), 100),
     }
 }
 
 fn row(view: &View, scheduler: &Scheduler) -> Markup {
     html! {
         tr {
-            td.all { b { (name::shown(&scheduler.id, 200)) } }
+            td.all { a href=(scheduler_address(view, &scheduler.id)) { b { (name::shown(&scheduler.id, 200)) } } }
             td data-l="job" { (name::shown(scheduler.job.as_ref().map_or("", |job| &job.name), 200)) }
             td {
                 (name::shown(&recurrence(scheduler), 250))
@@ -88,13 +86,16 @@ fn row(view: &View, scheduler: &Scheduler) -> Markup {
 }
 
 fn next(view: &View, outlook: &Outlook) -> Markup {
+    if outlook.is_paused() {
+        return st(&style(Condition::Paused), "Paused");
+    }
     let (Some(id), Some((first, later))) = (&outlook.job_id, outlook.next_times.split_first())
     else {
         return match outlook.has_stopped {
             true => {
-                html! { (st(&look(Condition::Stuck), "Stopped")) " " span.soft { "No worker has added its next job. Upsert it again." } }
+                html! { (st(&style(Condition::Stuck), "Stopped")) " " span.soft { "No worker has added its next job. Upsert it again." } }
             }
-            false => st(&look(Condition::Completed), "Ended"),
+            false => st(&style(Condition::Completed), "Ended"),
         };
     };
     let late = Duration::try_from(view.now.duration_since(moment(*first)))

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use crate::kit::component::count::{ago, since, until};
+use crate::kit::component::{Style, name, style};
+use crate::kit::view::View;
+use crate::kit::words::{counted, number, span_text};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::{Counts, Job, JobState, Queue, RateLimit};
-use ui_kit::component::count::{ago, since, until};
-use ui_kit::component::{Look, look, name};
-use ui_kit::view::View;
-use ui_kit::words::{counted, number, span_text};
 
 pub(super) const STATES: [JobState; 7] = [
     JobState::Waiting,
@@ -21,28 +21,28 @@ pub(super) const STATES: [JobState; 7] = [
     JobState::Completed,
 ];
 
-/// A job that has failed so many attempts is stuck, as in its explanation.
+/// A job that has failed this many attempts is stuck, as in its explanation.
 const STUCK_AFTER: u32 = 5;
 
-pub(super) fn look_of(state: JobState) -> Look {
-    let waiting = |word| Look { word, ..look(Condition::Waiting) };
+pub(super) fn style_of(state: JobState) -> Style {
+    let waiting = |word| Style { word, ..style(Condition::Waiting) };
     match state {
         JobState::Unspecified | JobState::Waiting => waiting("Waiting"),
         JobState::Prioritized => waiting("Prioritized"),
         JobState::Delayed => waiting("Delayed"),
         JobState::WaitingChildren => waiting("Waiting for children"),
-        JobState::Active => Look { word: "Active", ..look(Condition::Running) },
-        JobState::Completed => look(Condition::Completed),
-        JobState::Failed => look(Condition::Failed),
+        JobState::Active => Style { word: "Active", ..style(Condition::Running) },
+        JobState::Completed => style(Condition::Completed),
+        JobState::Failed => style(Condition::Failed),
     }
 }
 
-pub(super) fn look_of_job(job: &Job) -> Look {
+pub(crate) fn style_of_job(job: &Job) -> Style {
     match job.state() {
-        state if job.error.is_none() || job.finished_at.is_some() => look_of(state),
-        _ if job.attempts_made >= STUCK_AFTER => look(Condition::Stuck),
-        JobState::Delayed => look(Condition::Retrying),
-        state => look_of(state),
+        state if job.error.is_none() || job.finished_at.is_some() => style_of(state),
+        _ if job.attempts_made >= STUCK_AFTER => style(Condition::Stuck),
+        JobState::Delayed => style(Condition::Retrying),
+        state => style_of(state),
     }
 }
 
@@ -88,14 +88,14 @@ pub(super) fn detail(job: &Job) -> Markup {
         @match (job.state(), &job.error, &job.progress) {
             (JobState::Completed, ..) => {}
             (JobState::WaitingChildren, ..) => { "for " (counted(signed(job.children.unwrap_or_default().pending), "job")) }
-            (JobState::Active, _, Some(progress)) => code { (prose::cut(&progress.text, 80)) },
+            (JobState::Active, _, Some(progress)) => code { (text::cut(&progress.text, 80)) },
             (_, Some(error), _) => {
-                span.c.(look_of_job(job).class) { (name::shown(error, 300)) }
+                span.c.(style_of_job(job).class) { (name::shown(error, 300)) }
                 span.soft { ", " (attempt(job, job.attempts_made)) }
             }
             _ => @if let Some(group) = &job.group { span.soft { "group " (name::shown(group, 100)) } },
         }
-        @if let Some(data) = job.data.as_ref().filter(|data| data.text != "{}") { " " code.soft.from { (prose::cut(&data.text, 80)) } }
+        @if let Some(data) = job.data.as_ref().filter(|data| data.text != "{}") { " " code.soft.from { (text::cut(&data.text, 80)) } }
     }
 }
 

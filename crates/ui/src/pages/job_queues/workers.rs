@@ -1,17 +1,16 @@
 //! The workers of a queue, the jobs that they have, and the limits that they share.
 
+use crate::kit::api::Failure;
+use crate::kit::component::count::{since, until};
+use crate::kit::component::{name, none};
+use crate::kit::view::View;
+use crate::kit::words::{counted, number};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Reason;
-use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Client, Clients, Job, JobState, Nothing, Queue, Search};
-use ui_kit::api::Failure;
-use ui_kit::component::count::{since, until};
-use ui_kit::component::{name, none};
-use ui_kit::view::View;
-use ui_kit::words::{counted, number};
+use proto::steadfast::jobs::v1::{Client, Clients, Job, JobState, Queue, Search};
 
-use super::calls::{explain, queue_address, queue_name, read, workers_among};
+use super::calls::{explain, queue_address, queue_name, this_queue, workers_among};
 use super::head::{answer, head};
 use super::listed::job_link;
 use super::state::{count_of, moment, rate, signed};
@@ -20,12 +19,12 @@ use crate::frame::{Page, Place};
 const ROWS: u32 = 100;
 
 pub(super) async fn page(view: View) -> Result<Response, Failure> {
-    let queue: Queue = read!(&view, Kind::Describe(Nothing {}) => Queue);
-    let clients: Clients = read!(&view, Kind::Clients(Nothing {}) => Clients);
+    let queue = this_queue(&view).describe().await?;
+    let clients = this_queue(&view).clients().await?;
     let state = JobState::Active.into();
     let search =
         Search { state, limit: ROWS, is_brief: true, oldest_first: true, ..Search::default() };
-    let active = read!(&view, Kind::Search(search) => Jobs).jobs;
+    let active = this_queue(&view).search(search).await?.jobs;
     let lack = explain(&view, "")
         .await
         .filter(|why| matches!(why.reason(), Reason::NoJobWorker | Reason::JobWorkerGone));
@@ -51,7 +50,7 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
     };
     Ok(Page::new(
         Place::JobQueues,
-        format!("Workers · {}", prose::cut(&queue_name(&view), 100)),
+        format!("Workers · {}", text::cut(&queue_name(&view), 100)),
         main,
     )
     .show(&view)

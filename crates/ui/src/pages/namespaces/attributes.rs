@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::listing::count;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::counted;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::temporal::api::enums::v1::IndexedValueType as Type;
 use proto::temporal::api::operatorservice::v1::{
     AddSearchAttributesRequest, ListSearchAttributesRequest, RemoveSearchAttributesRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::listing::count;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::counted;
 
 use crate::frame::{Page, Place};
 

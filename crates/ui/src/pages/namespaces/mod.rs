@@ -4,19 +4,19 @@ pub(crate) mod attributes;
 mod retention;
 pub(crate) mod settings;
 
+use crate::kit::account::{ADMIN, Need, READ, SERVER_ADMIN};
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::name;
+use crate::kit::listing::{from_hex, next_page};
+use crate::kit::view::{View, segment};
+use crate::kit::words::{span, span_text};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::temporal::api::enums::v1::NamespaceState;
 use proto::temporal::api::workflowservice::v1::{
     DescribeNamespaceResponse, ListNamespacesRequest, RegisterNamespaceRequest,
 };
-use ui_kit::account::{ADMIN, Need, READ, SERVER_ADMIN};
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::name;
-use ui_kit::listing::{from_hex, next_page};
-use ui_kit::view::{View, segment};
-use ui_kit::words::{span, span_text};
 
 use crate::frame::{Page, Place};
 use crate::routes::Routes;

@@ -1,15 +1,15 @@
 //! Asks before a shorter retention removes runs that have already closed, and lets the visitor undo one that waits.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons, hidden};
+use crate::kit::component::problem::advice;
+use crate::kit::view::View;
+use crate::kit::words::{counted, span, span_text};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     DescribeStorageRequest, DescribeStorageResponse, EndGracePeriodRequest, StorageKind,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons, hidden};
-use ui_kit::component::problem::advice;
-use ui_kit::view::View;
-use ui_kit::words::{counted, span, span_text};
 
 use crate::frame::{Page, Place};
 

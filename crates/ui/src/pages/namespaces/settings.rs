@@ -2,6 +2,11 @@
 
 use std::time::Duration;
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons, span_field};
+use crate::kit::listing::count;
+use crate::kit::view::View;
+use crate::kit::words::{counted, number, span};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::DescribeStorageRequest;
@@ -12,11 +17,6 @@ use proto::temporal::api::workflowservice::v1::{
     CountSchedulesRequest, DescribeNamespaceRequest, DescribeNamespaceResponse,
     UpdateNamespaceRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons, span_field};
-use ui_kit::listing::count;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number, span};
 
 use super::{RETENTION, attributes};
 use crate::frame::{Page, Place};

@@ -1,12 +1,12 @@
 //! Which namespaces may call a Nexus endpoint.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::component::role::scope;
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{GetEndpointCallersRequest, SetEndpointCallersRequest};
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::component::role::scope;
-use ui_kit::view::View;
 
 use super::{LIST, read};
 use crate::frame::{Page, Place};

@@ -1,10 +1,10 @@
 //! Which site works, and what its loss would cost.
 
+use crate::kit::account::SERVER_READ;
+use crate::kit::view::View;
+use crate::kit::words::{span, span_text, time};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ClusterProblem, DescribeClusterRequest, OtherSite, Sites};
-use ui_kit::account::SERVER_READ;
-use ui_kit::view::View;
-use ui_kit::words::{span, span_text, time};
 
 use super::{short, state};
 

@@ -2,6 +2,11 @@
 
 use std::cmp::Reverse;
 
+use crate::kit::component::chart::{axis, bars};
+use crate::kit::component::name;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::number;
 use futures_util::future::join;
 use jiff::SignedDuration;
 use maud::{Markup, html};
@@ -9,11 +14,6 @@ use proto::steadfast::api::v1::{
     Function, ListFunctionsRequest, ListProblemsResponse, StatisticsPoint,
 };
 use proto::steadfast::jobs::v1::{Counts, Queue};
-use ui_kit::component::chart::{axis, bars};
-use ui_kit::component::name;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::number;
 
 use super::{Series, begin_of_charts};
 use crate::pages::job_queues;

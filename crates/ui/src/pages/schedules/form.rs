@@ -1,5 +1,10 @@
 //! A new schedule, and changes of an existing one. What the form does not show stays as it is.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons, span_field, time_field};
+use crate::kit::listing::{from_hex, to_hex};
+use crate::kit::view::View;
+use crate::kit::words::time;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::temporal::api::common::v1::{Payload, WorkflowType};
@@ -9,14 +14,9 @@ use proto::temporal::api::schedule::v1::{Schedule, ScheduleAction, ScheduleSpec}
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflow::v1::NewWorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{CreateScheduleRequest, UpdateScheduleRequest};
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons, span_field, time_field};
-use ui_kit::listing::{from_hex, to_hex};
-use ui_kit::view::View;
-use ui_kit::words::time;
 
 use super::page::OVERLAPS;
-use super::spec::lines;
+use super::rules::clocks;
 use super::{describe, rules, started};
 use crate::frame::{Page, Place};
 
@@ -107,6 +107,7 @@ fn typed(view: &View, schedule: &Schedule) -> Typed {
     let mut typed = Typed::new([
         ("rules", lines(&spec).unwrap_or_default()),
         ("zone", spec.timezone_name.clone()),
+        (clocks::NAME, clocks::value(&spec, view.now).to_owned()),
         ("begin", time_field(view, time(spec.start_time.as_ref()))),
         ("end", time_field(view, time(spec.end_time.as_ref()))),
         ("jitter", span_field(spec.jitter.as_ref())),
@@ -141,7 +142,7 @@ async fn schedule(
 ) -> Option<Schedule> {
     let input = typed.payloads(view, arguments(&schedule)).await;
     let spec = schedule.spec.get_or_insert_default();
-    times(view, typed, spec);
+    set_times(view, typed, spec);
     let mut start = match schedule.action.take().and_then(|action| action.action) {
         Some(Action::StartWorkflow(start)) => start,
         None => NewWorkflowExecutionInfo::default(),
@@ -167,7 +168,14 @@ async fn schedule(
     typed.is_fine().then_some(schedule)
 }
 
-fn times(view: &View, typed: &mut Typed, spec: &mut ScheduleSpec) {
+/// What the field "When" shows.
+fn lines(spec: &ScheduleSpec) -> Option<String> {
+    due_times::words::lines(&clocks::without_choice(spec))
+}
+
+fn set_times(view: &View, typed: &mut Typed, spec: &mut ScheduleSpec) {
+    typed.preset(clocks::NAME, clocks::value(spec, view.now));
+    *spec = clocks::without_choice(spec);
     let rules = typed.get("rules").replace("\r\n", "\n");
     if let Some(saved) = lines(spec).filter(|saved| *saved != rules) {
         spec.structured_calendar.clear();
@@ -178,7 +186,7 @@ fn times(view: &View, typed: &mut Typed, spec: &mut ScheduleSpec) {
         spec.timezone_name = match typed.get("zone") {
             // Temporal's API has this name, which is no zone of IANA.
             "Local" => "Local".to_owned(),
-            _ => typed.understood("zone", prose::typed::zone_name).unwrap_or_default(),
+            _ => typed.understood("zone", text::typed::zone_name).unwrap_or_default(),
         };
         spec.timezone_data.clear();
     }
@@ -193,6 +201,7 @@ fn times(view: &View, typed: &mut Typed, spec: &mut ScheduleSpec) {
     spec.start_time = moment("begin", spec.start_time.as_ref());
     spec.end_time = moment("end", spec.end_time.as_ref());
     spec.jitter = typed.span("jitter");
+    clocks::apply(typed, spec, view.now);
 }
 
 async fn page(view: &View, existing: Option<(&str, &Schedule)>, typed: &Typed) -> Response {
@@ -222,6 +231,7 @@ async fn page(view: &View, existing: Option<(&str, &Schedule)>, typed: &Typed) -
                 }
                 @if excluded > 0 { p.note { "Excluded times stay as they are: " (excluded) " rules." } }
                 (typed.text("zone", "Time zone", "Such as Europe/Berlin. Empty means UTC."))
+                (clocks::field(typed))
                 (typed.text("type", "Workflow type", ""))
                 (typed.text("queue", "Task queue", ""))
                 (typed.arguments(&arguments))

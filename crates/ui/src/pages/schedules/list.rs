@@ -1,207 +1,179 @@
-//! All schedules, with their past and upcoming runs, and whatever else recurs.
+//! "Did last night's work run?": all that recurs, in one table.
 
-mod recurring;
-
-use std::collections::BTreeMap;
-
+use crate::kit::account::WRITE;
+use crate::kit::api::Failure;
+use crate::kit::component::form::hidden;
+use crate::kit::component::{code_block, icon, name, none, recurring};
+use crate::kit::listing::{from_hex, to_hex};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{number, span_text, time};
 use axum::response::Response;
-use futures_util::future::{join, join_all};
-use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
-use proto::temporal::api::workflowservice::v1::{CountSchedulesRequest, ListSchedulesRequest};
-use ui_kit::account::WRITE;
-use ui_kit::api::Failure;
-use ui_kit::component::chart::strip_key;
-use ui_kit::component::form::Typed;
-use ui_kit::component::{icon, none};
-use ui_kit::listing::filter::quoted;
-use ui_kit::listing::{from_hex, to_hex};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number};
+use proto::steadfast::api::v1::{
+    ListRecurringWorkRequest, RecurringKind, RecurringWork, RunOutcome,
+};
 
-use super::State;
-use super::row::{self, Row};
-use super::runs::retention;
-use crate::frame::{Page, Place};
+use super::selection::{field_name, field_value};
+use super::{last_success, next_run};
+use crate::frame::{Page, Place, recurring_problems};
 
-const PAGE_SIZE: i32 = 25;
-const PAUSED: &str = "TemporalSchedulePaused = true";
+const ROWS: usize = 50;
+/// With a filter, the server's pages may be almost empty. So they are large, and one page of the list reads several.
+const SEARCHED_AT_ONCE: i32 = 1000;
+const CALLS_MAX: usize = 20;
+/// How many runs the server lists for each row.
+const BARS: usize = 10;
 
-/// The names of the ranges in addresses and on the page, and how many hours the strips cover before and after now.
-const RANGES: [(&str, &str, i64); 3] =
-    [("day", "Day", 12), ("week", "Week", 84), ("month", "Month", 360)];
-
-/// Actions on the selected schedules.
-const ACTIONS: [(&str, &str, &str); 4] = [
+/// Actions on the selected rows.
+const ACTIONS: [(&str, &str, &str); 5] = [
     ("pause", "Pause…", "btn"),
     ("resume", "Resume…", "btn"),
     ("run", "Run now…", "btn"),
+    ("grace", "Grace period…", "btn"),
     ("delete", "Delete…", "btn kill"),
 ];
 
 /// What the visitor has chosen to see. It is part of the address.
+#[derive(Clone, Copy)]
 struct Choice<'a> {
-    path: String,
-    range: &'static str,
     show: &'a str,
+    kind: Option<RecurringKind>,
     /// A part of ids.
     find: &'a str,
-    /// The begin of the strips, now, and their end.
-    times: [Timestamp; 3],
 }
 
 impl<'a> Choice<'a> {
-    fn read(view: &View, typed: &'a Typed) -> Self {
-        let known = RANGES.into_iter().find(|(name, ..)| *name == typed.get("range"));
-        let (range, _, hours) = known.unwrap_or(RANGES[0]);
-        let half = SignedDuration::from_hours(hours);
-        let begin = view.now.checked_sub(half).unwrap_or(Timestamp::MIN);
-        let end = view.now.checked_add(half).unwrap_or(Timestamp::MAX);
-        Self {
-            path: view.link(["schedules"]),
-            range,
-            show: typed.get("show"),
-            find: typed.get("find"),
-            times: [begin, view.now, end],
-        }
+    fn read(values: &'a Values) -> Self {
+        let show = match values.get("show") {
+            "problems" | "missed" | "failed" => "problems",
+            "paused" => "paused",
+            _ => "",
+        };
+        Self { show, kind: RecurringKind::named(values.get("kind")), find: values.get("find") }
     }
 
-    /// The filter for the server. It does not know which schedules have missed runs.
-    fn filter(&self) -> String {
-        let paused = (self.show == "paused").then(|| PAUSED.to_owned());
-        let find = format!("ScheduleId CONTAINS {}", quoted(self.find));
-        let find = (!self.find.is_empty()).then_some(find);
-        paused.into_iter().chain(find).collect::<Vec<_>>().join(" AND ")
+    fn is_search(self) -> bool {
+        self.kind.is_some() || !self.find.is_empty()
     }
 
-    fn has(&self, row: &Row) -> bool {
-        match self.show {
-            "missed" => matches!(row.state, State::Missed(_)),
-            "failed" => row.state == State::LastFailed,
-            _ => true,
-        }
-    }
-
-    /// The address of the same list with another choice.
-    fn address(&self, name: &str, value: &str) -> String {
-        let mut pairs =
-            BTreeMap::from([("range", self.range), ("show", self.show), ("find", self.find)]);
-        pairs.insert(name, value);
-        pairs.retain(|name, value| !value.is_empty() && (*name, *value) != ("range", RANGES[0].0));
-        Values::of(pairs).after(&self.path)
+    fn values(self) -> Values {
+        let kind = self.kind.map_or("", RecurringKind::name);
+        Values::default().with("show", self.show).with("kind", kind).with("find", self.find)
     }
 }
 
-pub(super) async fn list(view: View, values: Values) -> Result<Response, Failure> {
-    let typed = Typed::from(values);
-    let choice = Choice::read(&view, &typed);
-    let request = ListSchedulesRequest {
+/// The rows of a page, and the query of the next one. That may begin within a page of the server.
+async fn read(
+    view: &View,
+    choice: Choice<'_>,
+    values: &Values,
+) -> Result<(Vec<RecurringWork>, Option<Values>), Failure> {
+    let is_filtered = !choice.show.is_empty() || !choice.find.is_empty();
+    let mut request = ListRecurringWorkRequest {
         namespace: view.namespace.clone(),
-        maximum_page_size: PAGE_SIZE,
-        next_page_token: from_hex(typed.get("page")),
-        query: choice.filter(),
+        kind: choice.kind.unwrap_or_default().into(),
+        search: choice.find.to_owned(),
+        only_problems: choice.show == "problems",
+        page_size: if is_filtered { SEARCHED_AT_ONCE } else { ROWS as i32 },
+        next_page_token: from_hex(values.get("page")),
     };
-    let listed = view.call(request).await?;
-    let kept = retention(&view).await?;
-    let [begin, _, end] = choice.times;
-    let entries = listed.schedules.into_iter();
-    let rows = entries.map(|entry| row::read(&view, entry, [begin, end], kept));
-    let is_first_page = choice.show.is_empty() && typed.get("page").is_empty();
-    let others = async {
-        if is_first_page { recurring::read(&view, choice.find).await } else { Default::default() }
+    let (mut rows, mut skip) = (Vec::new(), values.parsed::<usize>("skip").unwrap_or(0));
+    for _ in 0..CALLS_MAX {
+        let mut listed = view.call(request.clone()).await?;
+        listed.work.retain(|work| choice.show != "paused" || work.is_paused);
+        let (found, room) = (listed.work.len().saturating_sub(skip), ROWS - rows.len());
+        rows.extend(listed.work.into_iter().skip(skip).take(room));
+        if found > room {
+            skip += room;
+            break;
+        }
+        if listed.next_page_token.is_empty() {
+            return Ok((rows, None));
+        }
+        (request.next_page_token, skip) = (listed.next_page_token, 0);
+        if rows.len() == ROWS {
+            break;
+        }
+    }
+    let next = choice.values().with("page", to_hex(&request.next_page_token));
+    Ok((rows, Some(next.with("skip", skip.to_string()))))
+}
+
+pub(super) async fn list(view: View, values: Values) -> Result<Response, Failure> {
+    let (choice, path) = (Choice::read(&values), view.link(["schedules"]));
+    let (mut rows, next) = read(&view, choice, &values).await?;
+    rows.sort_by_key(|work| !work.state().is_problem());
+    let is_first = !values.has("page") && !values.has("skip");
+    let problems = if is_first && next.is_none() && choice.show != "paused" {
+        rows.iter().filter(|work| work.state().is_problem()).count() as i64
+    } else if choice.is_search() {
+        0
+    } else {
+        view.known_problems().await.map_or(0, recurring_problems)
     };
-    let (rows, others) = join(join_all(rows), others).await;
-    let (all, paused) = (count(&view, "").await, count(&view, PAUSED).await);
-    let shown: Vec<&Row> = rows.iter().filter(|row| choice.has(row)).collect();
-    let missed = rows.iter().filter(|row| matches!(row.state, State::Missed(_))).count();
     let main = html! {
         div.row {
             h1 { "Schedules" }
-            div.row.end {
-                form.row action=(choice.path) {
-                    label.sr for="find" { "Part of an id" }
-                    input id="find" name="find" value=(choice.find) placeholder="Part of an id" autocomplete="off";
-                    button.btn { "Find" }
-                }
-                a.btn href=(view.link(["new-schedule"])) { "New schedule…" }
-            }
+            div.row.end { (search(&path, choice)) a.btn href=(view.link(["new-schedule"])) { "New schedule…" } }
         }
-        @if all > 0 || others.is_empty() { (tabs(&choice, &rows, all, paused)) }
-        @if !shown.is_empty() { (table(&view, &choice, &shown)) } @else if others.is_empty() { (nothing(&view, all)) }
-        @if !listed.next_page_token.is_empty() {
-            p { a.btn href=(choice.address("page", &to_hex(&listed.next_page_token))) { "Next " (PAGE_SIZE) } }
+        (tabs(&path, choice, problems))
+        @if !rows.is_empty() { (table(&view, &rows)) }
+        @else if next.is_some() { (none("Nothing so far", "The search goes on with the next page.")) }
+        @else if is_first { div data-first-steps { (nothing(&view, choice)) } }
+        @else { (none("There are no more", "")) }
+        p.row {
+            @if !is_first { a.btn href=(choice.values().after(&path)) { "First page" } }
+            @if let Some(next) = &next { a.btn href=(next.after(&path)) { "Next page" } }
         }
-        @if !shown.is_empty() { (strip_key()) }
-        @if !others.is_empty() { (others.shown(&view)) }
     };
-    let title = match missed {
+    let title = match problems {
         0 => "Schedules".to_owned(),
-        missed => format!("{missed} missed a run, schedules"),
+        count => format!("{} failing or overdue, schedules", number(count)),
     };
     Ok(Page::new(Place::Schedules, title, main).show(&view).await)
 }
 
-async fn count(view: &View, query: &str) -> i64 {
-    let request =
-        CountSchedulesRequest { namespace: view.namespace.clone(), query: query.to_owned() };
-    // The list is useful without the numbers.
-    view.call(request).await.map_or(0, |counted| counted.count)
-}
-
-fn tabs(choice: &Choice<'_>, rows: &[Row], all: i64, paused: i64) -> Markup {
-    let of_page = |is: fn(&Row) -> bool| {
-        i64::try_from(rows.iter().filter(|row| is(row)).count()).unwrap_or(i64::MAX)
-    };
-    let missed = of_page(|row| matches!(row.state, State::Missed(_)));
-    let failed = of_page(|row| row.state == State::LastFailed);
-    let tabs = [
-        ("", "All", all, "", ""),
-        ("missed", "Missed a run", missed, "is-warn", "s-stuck"),
-        ("failed", "Last run failed", failed, "is-bad", "s-bad"),
-        ("paused", "Paused", paused, "is-off", "s-pause"),
-    ];
+fn search(path: &str, choice: Choice<'_>) -> Markup {
     html! {
-        div.row {
-            nav.tabs aria-label="Show" {
-                @for (name, text, count, class, shape) in tabs {
-                    @let is_current = name == choice.show;
-                    @if count > 0 || name.is_empty() || is_current {
-                        a class=(class) href=(choice.address("show", name)) aria-current=[is_current.then_some("page")] {
-                            @if !shape.is_empty() { (icon(shape)) " " } (text) " " (number(count))
-                        }
-                    }
-                }
+        form.row action=(path) {
+            @if !choice.show.is_empty() { (hidden([("show", choice.show)])) }
+            select name="kind" aria-label="Kind" {
+                option value="" { "all kinds" }
+                @for kind in RecurringKind::ALL { option value=(kind.name()) selected[choice.kind == Some(kind)] { (kind.noun()) "s" } }
             }
-            span.seg.end {
-                @for (name, text, _) in RANGES {
-                    @let is_current = name == choice.range;
-                    a href=(choice.address("range", name)) aria-current=[is_current.then_some("true")] { (text) }
-                }
-            }
+            label.sr for="find" { "Part of an id" }
+            input id="find" name="find" value=(choice.find) placeholder="Part of an id" autocomplete="off";
+            button.btn { "Find" }
         }
     }
 }
 
-fn table(view: &View, choice: &Choice<'_>, rows: &[&Row]) -> Markup {
-    let [begin, _, end] = choice.times.map(|time| {
-        let format = if choice.range == "day" { "%H:%M" } else { "%-d %b" };
-        time.to_zoned(view.zone.clone()).strftime(format).to_string()
-    });
+fn tabs(path: &str, choice: Choice<'_>, problems: i64) -> Markup {
+    let tab = |show: &'static str, text: Markup| {
+        let address = Choice { show, ..choice }.values().after(path);
+        html! { a.is-warn href=(address) aria-current=[(show == choice.show).then_some("page")] { (text) } }
+    };
+    html! {
+        nav.tabs id="tabs" data-live aria-label="Show" {
+            (tab("", html! { "All" }))
+            (tab("problems", html! { "Failing or overdue" @if problems > 0 { " " (icon("s-stuck")) b.c { (number(problems)) } } }))
+            (tab("paused", html! { "Paused" }))
+        }
+    }
+}
+
+fn table(view: &View, rows: &[RecurringWork]) -> Markup {
     html! {
         form action=(view.link(["change-schedules"])) {
             table.cards {
                 thead {
                     tr {
                         th { input type="checkbox" aria-label="Select all" data-select-all; }
-                        th { "Schedule" }
-                        th { "When" }
-                        th.span { span.ends { span { (begin) } span { "now" } span { (end) } } }
-                        th { "Next run" }
-                        th { "State" }
+                        @for title in ["Id", "State", "Last run", "Last success", "Durations", "When", "Next run"] { th { (title) } }
                     }
                 }
-                tbody id="schedules" data-live { @for row in rows { (row.line(view, choice.times)) } }
+                tbody id="schedules" data-live { @for work in rows { (row(view, work)) } }
             }
             div.bulk.row {
                 b data-selected { "Selected" }
@@ -213,16 +185,51 @@ fn table(view: &View, choice: &Choice<'_>, rows: &[&Row]) -> Markup {
     }
 }
 
-fn nothing(view: &View, all: i64) -> Markup {
-    if all > 0 {
-        let explanation = html! {
-            "There are " (counted(all, "schedule")) " in all. " a href=(view.link(["schedules"])) { "Show them" }
-        };
-        return none("No schedule matches", &explanation);
+fn row(view: &View, work: &RecurringWork) -> Markup {
+    let key = work.key.clone().unwrap_or_default();
+    let address = recurring::address(view, &key);
+    let last = work.health.as_ref().and_then(|health| health.last_run.as_ref());
+    let is_open = work.runs.iter().any(|run| run.outcome() == RunOutcome::Open);
+    html! {
+        tr {
+            td { input type="checkbox" name=(field_name(key.kind())) value=(field_value(&key)) aria-label={ "Select " (key.id) }; }
+            td { a href=(address) { b { (name::short(&key.id, 40)) } } " " small.from { (name::shown(&key.kind_in_words(), 50)) } }
+            td.all { (recurring::state(work)) @if is_open { " " small.from { "a run is open" } } }
+            td data-l="last run" {
+                @if let Some(run) = last {
+                    span title=[Some(&run.error).filter(|error| !error.is_empty())] { (recurring::outcome(run)) }
+                    @if let Some(due) = time(run.due_time.as_ref()) { " " small.from.nw { (view.when(due)) } }
+                }
+            }
+            td.all data-l="last success" { (last_success(view, work)) }
+            td.chart.spark {
+                @if let Some((_, chart)) = recurring::durations(&work.runs, BARS) { (chart) }
+                @if let Some(took) = last.and_then(|run| run.duration()) { small.nw { "last " (span_text(took)) } }
+            }
+            td.all {
+                (name::shown(&work.when, 120))
+                @if let Some(warning) = work.warnings.first() {
+                    " " a.c.is-warn href={ (address) "#warnings" } title=(warning) aria-label="Warning" { (icon("i-info")) }
+                }
+            }
+            td data-l="next" { (next_run(view, work)) }
+        }
     }
-    let explanation = html! {
-        "A schedule starts a workflow at certain times. "
-        @if view.may(WRITE) { a href=(view.link(["new-schedule"])) { "Create one" } }
-    };
-    none("No schedules yet", &explanation)
+}
+
+fn nothing(view: &View, choice: Choice<'_>) -> Markup {
+    let all = html! { a href=(view.link(["schedules"])) { "Show all" } };
+    match choice.show {
+        _ if choice.is_search() => none("Nothing matches", all),
+        "problems" => none("Nothing is failing or overdue", all),
+        "paused" => none("Nothing is paused", all),
+        _ => none(
+            "No schedules yet",
+            html! {
+                p { "Schedules, cron workflows, job schedulers and cron functions appear here. To run the commands of a crontab:" }
+                (code_block("steadfast cron FILE"))
+                @if view.may(WRITE) { p { "Or " a href=(view.link(["new-schedule"])) { "create a schedule" } " that starts a workflow." } }
+            },
+        ),
+    }
 }

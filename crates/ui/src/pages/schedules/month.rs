@@ -1,23 +1,24 @@
 //! A month: how many runs each day had, or will have, and how many were missed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use crate::kit::api::Failure;
+use crate::kit::component::chart::warning;
+use crate::kit::component::icon;
+use crate::kit::component::workflows_address;
+use crate::kit::listing::filter::quoted;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{number, time};
 use jiff::civil::{Date, Weekday};
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp, ToSpan, Zoned};
+use jiff::{SignedDuration, Timestamp, ToSpan};
 use maud::{Markup, html};
+use proto::steadfast::api::v1::{RecurringRun, RunOutcome};
 use proto::temporal::api::workflowservice::v1::DescribeScheduleResponse;
-use ui_kit::api::Failure;
-use ui_kit::component::chart::warning;
-use ui_kit::component::icon;
-use ui_kit::component::workflows_address;
-use ui_kit::listing::filter::quoted;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{number, span_text, time};
 
 use super::may_start;
-use super::runs::{Runs, due_times, known_since, missed, retention};
+use super::runs::{Failed, due_times, job_queue_of, retained_since, workflows};
 
 /// With more runs in a month, the days have no numbers.
 const RUNS_MAX: usize = 5000;
@@ -26,8 +27,10 @@ const RUNS_MAX: usize = 5000;
 struct Day {
     ran: usize,
     failed: usize,
-    missed: usize,
+    missed: u64,
     upcoming: usize,
+    /// The list of workflows has runs of this day.
+    is_listed: bool,
 }
 
 pub(super) struct Month {
@@ -35,15 +38,12 @@ pub(super) struct Month {
     first: Date,
     today: Date,
     days: BTreeMap<Date, Day>,
-    /// The latest due times without a run, in ascending order.
-    pub(super) missed: Vec<Timestamp>,
     /// Since when the server has all runs.
     complete_since: Timestamp,
     /// The month has too many runs to count them.
     is_cut: bool,
     /// Until when the upcoming runs are counted.
     counted_until: Timestamp,
-    retention: SignedDuration,
     /// Days that do not have 24 hours, and whether the clocks go forward.
     changes: Vec<(Date, bool)>,
 }
@@ -80,27 +80,38 @@ fn clock_changes([from, to]: [Date; 2], zone: &TimeZone) -> Vec<(Date, bool)> {
         .collect()
 }
 
+/// Since when the server knows all runs of a schedule.
+async fn complete_since(
+    view: &View,
+    described: &DescribeScheduleResponse,
+    kept: &[RecurringRun],
+) -> Result<Timestamp, Failure> {
+    let info = described.info.clone().unwrap_or_default();
+    let mut since = kept.last().and_then(|run| time(run.due_time.as_ref())).unwrap_or(view.now);
+    if described.schedule.as_ref().and_then(job_queue_of).is_none() {
+        since = since.min(retained_since(view).await?);
+    }
+    let has_all = kept.iter().filter(|run| !run.id.is_empty()).count() as i64 >= info.action_count
+        || time(info.create_time.as_ref()).is_some_and(|created| created >= since);
+    Ok(if has_all { Timestamp::MIN } else { since })
+}
+
 impl Month {
+    /// `kept` has the runs that the schedule keeps itself, the latest first.
     pub(super) async fn read(
         view: &View,
         schedule_id: &str,
         described: &DescribeScheduleResponse,
+        kept: &[RecurringRun],
         first: Date,
     ) -> Result<Self, Failure> {
         let [from, to] = weeks(first);
         let end = begin(to.tomorrow().unwrap_or(to), &view.zone);
         let range = [begin(from, &view.zone), end];
-        let retention = retention(view).await?;
         let schedule = described.schedule.clone().unwrap_or_default();
-        let runs = Runs::read(view, schedule_id, &schedule, range, RUNS_MAX).await?;
-        let info = described.info.clone().unwrap_or_default();
-        let since = known_since(&schedule, &info, retention, view.now).filter(|since| *since < end);
-        let past = match since {
-            Some(since) => {
-                let range = [since.max(range[0]), view.now.min(end)];
-                due_times(view, schedule_id, range, RUNS_MAX).await?.0
-            }
-            None => Vec::new(),
+        let listed = match job_queue_of(&schedule) {
+            Some(_) => Some(Failed::new()),
+            None => workflows(view, schedule_id, &schedule, range, RUNS_MAX).await?,
         };
         let may_start = may_start(&schedule);
         let (mut upcoming, is_more) = if end > view.now && may_start > 0 {
@@ -110,39 +121,79 @@ impl Month {
         };
         let is_more = is_more && upcoming.len() < may_start;
         upcoming.truncate(may_start);
-        let counted_until = upcoming.last().copied().filter(|_| is_more).unwrap_or(end);
-        let kept = view.now.checked_sub(retention).unwrap_or(Timestamp::UNIX_EPOCH);
-        let created = time(info.create_time.as_ref()).unwrap_or(kept);
         let mut month = Self {
             schedule_id: schedule_id.to_owned(),
             first,
             today: view.now.to_zoned(view.zone.clone()).date(),
             days: BTreeMap::new(),
-            missed: missed(&past, &runs, since, view.now, info.buffer_size),
-            complete_since: if created > kept { Timestamp::UNIX_EPOCH } else { kept },
-            is_cut: runs.is_cut,
-            counted_until,
-            retention,
+            complete_since: complete_since(view, described, kept).await?,
+            is_cut: listed.is_none(),
+            counted_until: upcoming.last().copied().filter(|_| is_more).unwrap_or(end),
             changes: clock_changes([from, to], &view.zone),
         };
-        month.count(&runs, &upcoming, &view.zone);
+        month.count_runs(listed.unwrap_or_default(), kept, &view.zone);
+        month.count_missed(view, kept, range).await?;
+        for at in upcoming {
+            month.day(at, &view.zone).upcoming += 1;
+        }
         Ok(month)
     }
 
-    fn count(&mut self, runs: &Runs, upcoming: &[Timestamp], zone: &TimeZone) {
-        use ui_kit::component::chart::Mark;
-        let date = |at: Timestamp| Zoned::new(at, zone.clone()).date();
-        for run in &runs.all {
-            let day = self.days.entry(date(run.due)).or_default();
+    fn day(&mut self, at: Timestamp, zone: &TimeZone) -> &mut Day {
+        self.days.entry(zone.to_datetime(at).date()).or_default()
+    }
+
+    /// The list of workflows adds the runs that are older than the kept ones.
+    fn count_runs(&mut self, listed: Failed, kept: &[RecurringRun], zone: &TimeZone) {
+        let mut kept_since = BTreeMap::<&str, i64>::new();
+        for run in kept.iter().filter(|run| !run.id.is_empty() || run.outcome().is_failure()) {
+            let Some(due) = time(run.due_time.as_ref()) else { continue };
+            kept_since.insert(&run.id, due.as_second());
+            let day = self.day(due, zone);
             day.ran += 1;
-            day.failed += usize::from(run.mark() == Mark::Failed);
+            day.failed += usize::from(run.outcome().is_failure());
         }
-        for at in &self.missed {
-            self.days.entry(date(*at)).or_default().missed += 1;
+        // With jitter, the two differ about the time. So it decides only if runs share an id.
+        let shares_id = BTreeSet::from_iter(listed.keys().map(|(_, id)| id)).len() < listed.len();
+        for ((second, id), has_failed) in listed {
+            let is_kept =
+                kept_since.get(id.as_str()).is_some_and(|since| !shares_id || second >= *since);
+            let day = self.day(Timestamp::from_second(second).unwrap_or_default(), zone);
+            day.is_listed = true;
+            day.ran += usize::from(!is_kept);
+            day.failed += usize::from(!is_kept && has_failed);
         }
-        for at in upcoming {
-            self.days.entry(date(*at)).or_default().upcoming += 1;
+    }
+
+    /// One skipped or missed run stands for all due times up to the next run, which may be days later.
+    async fn count_missed(
+        &mut self,
+        view: &View,
+        kept: &[RecurringRun],
+        [from, end]: [Timestamp; 2],
+    ) -> Result<(), Failure> {
+        let (zone, mut next) = (&view.zone, view.now);
+        for run in kept {
+            let Some(due) = time(run.due_time.as_ref()).filter(|_| !run.is_manual) else {
+                continue;
+            };
+            let until = std::mem::replace(&mut next, due);
+            let is_missed = matches!(run.outcome(), RunOutcome::Skipped | RunOutcome::Missed);
+            if !is_missed || due >= end || until < from {
+                continue;
+            }
+            let mut times = vec![due];
+            if run.count > 1 && zone.to_datetime(due).date() < zone.to_datetime(until).date() {
+                times.extend(due_times(view, &self.schedule_id, [due, until], RUNS_MAX).await?.0);
+            }
+            let mut left = run.count;
+            for (index, at) in times.iter().enumerate() {
+                let count = if index + 1 == times.len() { left } else { left.min(1) };
+                self.day(*at, zone).missed += count;
+                left -= count;
+            }
         }
+        Ok(())
     }
 
     pub(super) fn shown(&self, view: &View) -> Markup {
@@ -151,6 +202,7 @@ impl Month {
         let path = view.address.split('?').next().unwrap_or_default();
         let other = |first: Date| {
             Values::default().with("month", first.strftime("%Y-%m").to_string()).after(path)
+                + "#month"
         };
         let before = self.first.saturating_sub(1.month());
         let after = self.first.saturating_add(1.month());
@@ -191,9 +243,9 @@ impl Month {
             td aria-current=[(date == self.today).then_some("date")] {
                 small { (date.strftime(name)) } " "
                 @if !self.is_cut && day.ran > 0 {
-                    a href=(self.runs_of(view, date)) { (number(day.ran.try_into().unwrap_or(i64::MAX))) } " "
+                    a href=(if day.is_listed { self.runs_of(view, date) } else { "#runs".to_owned() }) { (number(day.ran.try_into().unwrap_or(i64::MAX))) } " "
                 }
-                @if day.missed > 0 { (warning(&format!("{} missed", day.missed), &day.missed.to_string())) " " }
+                @if day.missed > 0 { (warning(&format!("{} skipped or missed", day.missed), &day.missed.to_string())) " " }
                 @if day.failed > 0 {
                     b.c.is-bad.nw title={ (day.failed) " failed" } { (icon("s-bad")) (day.failed) } " "
                 }
@@ -222,10 +274,7 @@ impl Month {
             }
             @if self.is_cut { p.soft { "There are too many runs to count them for each day." } }
             @if begin(from, &view.zone) < self.complete_since {
-                p.soft {
-                    "Closed runs are deleted after " (span_text(self.retention.unsigned_abs()))
-                    ", so earlier days are not complete."
-                }
+                p.soft { "Runs from before " (view.when(self.complete_since)) " are no longer known." }
             }
         }
     }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use crate::kit::component::chart::fine;
+use crate::kit::component::coloured_icon;
+use crate::kit::view::View;
+use crate::kit::words::{counted, span, span_text, time};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ColdStore, ColdTrouble, DescribeStorageResponse, PackPurpose};
-use ui_kit::component::chart::fine;
-use ui_kit::component::coloured_icon;
-use ui_kit::view::View;
-use ui_kit::words::{counted, span, span_text, time};
 
 use super::bytes;
 use super::usage::purpose;

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use crate::kit::component::chart::{Line, axis, line};
+use crate::kit::component::icon;
+use crate::kit::view::View;
+use crate::kit::words::{span, span_text, time};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{DescribeStorageResponse, Growth, Outlook, SizeSample};
-use ui_kit::component::chart::{Line, axis, line};
-use ui_kit::component::icon;
-use ui_kit::view::View;
-use ui_kit::words::{span, span_text, time};
 
 use super::bytes;
 

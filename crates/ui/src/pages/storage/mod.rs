@@ -6,18 +6,18 @@ mod cold_store;
 mod growth;
 mod usage;
 
+use crate::kit::account::{READ, SERVER_READ};
+use crate::kit::api::Failure;
+use crate::kit::component::failed_call::full_stop;
+use crate::kit::component::problem::advice;
+use crate::kit::component::{icon, runbook};
+use crate::kit::view::{View, segment};
+use crate::kit::words::size;
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ClusterProblem, DescribeStorageRequest, DescribeStorageResponse};
 use proto::temporal::api::workflowservice::v1::DescribeNamespaceRequest;
 use runbooks::Runbook;
-use ui_kit::account::{READ, SERVER_READ};
-use ui_kit::api::Failure;
-use ui_kit::component::failed_call::full_stop;
-use ui_kit::component::problem::advice;
-use ui_kit::component::{icon, runbook};
-use ui_kit::view::{View, segment};
-use ui_kit::words::size;
 
 use crate::frame::{Page, Place};
 use crate::routes::Routes;

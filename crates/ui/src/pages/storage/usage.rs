@@ -2,14 +2,14 @@
 
 use std::cmp::Reverse;
 
+use crate::kit::component::chart::bar;
+use crate::kit::view::{View, segment};
+use crate::kit::words::{counted, number, span, span_text, time};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     DescribeStorageResponse, KindUsage, NamespaceUsage, PackPurpose, StorageKind,
 };
 use proto::temporal::api::namespace::v1::NamespaceConfig;
-use ui_kit::component::chart::bar;
-use ui_kit::view::{View, segment};
-use ui_kit::words::{counted, number, span, span_text, time};
 
 use super::bytes;
 use crate::pages::namespaces::settings::is_archived;

@@ -1,7 +1,7 @@
 //! The address of a stream in the query of a link.
 
+use crate::kit::values::Values;
 use proto::steadfast::api::v1::StreamAddress;
-use ui_kit::values::Values;
 
 pub(super) fn query(stream: &StreamAddress) -> Values {
     Values::default()

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
+use crate::kit::api::Failure;
+use crate::kit::component::payload::attachment;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::time;
 use axum::body::Body;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use proto::steadfast::api::v1::{ReadStreamResponse, StreamEntry};
 use serde_json::Value;
-use ui_kit::api::Failure;
-use ui_kit::component::payload::attachment;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::time;
 
 use super::address;
 use super::message::{self, Content, hex, is_json};
@@ -30,7 +30,7 @@ pub(super) async fn get(view: View, query: Values) -> Result<Response, Failure> 
     // A browser must not show it as a page: the stream may be HTML.
     let headers = [
         (CONTENT_TYPE, "application/octet-stream".to_owned()),
-        (CONTENT_DISPOSITION, attachment(&format!("{}.{ending}", prose::cut(name, 80)))),
+        (CONTENT_DISPOSITION, attachment(&format!("{}.{ending}", text::cut(name, 80)))),
     ];
     // `None` after the last page.
     let parts = stream::try_unfold(Some((view, address, first)), |state| async move {

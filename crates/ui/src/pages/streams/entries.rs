@@ -3,17 +3,17 @@
 
 use std::time::Duration;
 
+use crate::kit::api::Failure;
+use crate::kit::component::payload;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{size, time};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use jiff::tz::TimeZone;
 use proto::steadfast::api::v1::{StreamEntry, StreamMessage};
 use serde_json::{Value, json};
-use ui_kit::api::Failure;
-use ui_kit::component::payload;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{size, time};
 
 use super::message::{self, Content, hex};
 use super::{address, delta};
@@ -66,34 +66,34 @@ fn entry(entry: &StreamEntry, content_type: &str, zone: &TimeZone) -> Value {
         shown["attempt"] = producer.attempt.into();
     }
     if !entry.topic.is_empty() {
-        shown["topic"] = prose::cut(&entry.topic, 100).into();
+        shown["topic"] = text::cut(&entry.topic, 100).into();
     }
     shown
 }
 
 /// `text` and `hex` are joined with the text before them. Messages without either are folded by their `kind`.
 fn message(message: &StreamMessage, content_type: &str) -> Value {
-    let raw = |text: &str| prose::cut(text, RAW_MAX);
+    let raw = |text: &str| text::cut(text, RAW_MAX);
     let data = &message.data;
     match message::content(message, content_type) {
-        Content::Text(text) => json!({ "raw": raw(text), "text": prose::cut(text, TEXT_MAX) }),
+        Content::Text(text) => json!({ "raw": raw(text), "text": text::cut(text, TEXT_MAX) }),
         Content::SplitText if data.len() <= TEXT_MAX => {
             json!({ "raw": raw(&String::from_utf8_lossy(data)), "hex": hex(data) })
         }
         Content::SplitText => {
             let text = String::from_utf8_lossy(data);
-            json!({ "raw": raw(&text), "text": prose::cut(&text, TEXT_MAX) })
+            json!({ "raw": raw(&text), "text": text::cut(&text, TEXT_MAX) })
         }
         Content::Json(stored) => {
             let value = payload::small_json(Some(&payload::json(stored)));
             match delta::text(&value) {
-                Some(text) => json!({ "raw": raw(stored), "text": prose::cut(text, TEXT_MAX) }),
+                Some(text) => json!({ "raw": raw(stored), "text": text::cut(text, TEXT_MAX) }),
                 None => json!({ "raw": raw(stored), "kind": kind(&value) }),
             }
         }
         Content::Binary => {
             let encoding = message.metadata.get("encoding").map(|it| String::from_utf8_lossy(it));
-            let kind = prose::cut(encoding.as_deref().unwrap_or("binary data"), 100);
+            let kind = text::cut(encoding.as_deref().unwrap_or("binary data"), 100);
             let begin = hex(&data[..data.len().min(BINARY_MAX)]);
             let more = if data.len() > BINARY_MAX { "…" } else { "" };
             let raw = format!("{} of {kind}: {begin}{more}", size(data.len() as u64));
@@ -107,5 +107,5 @@ fn kind(message: &Value) -> Option<String> {
     let mut types =
         ["type", "event_kind", "object"].iter().filter_map(|it| message.get(it)?.as_str());
     let is_piece = |kind: &&str| kind.contains("delta") || kind.contains("chunk");
-    types.find(is_piece).map(|kind| prose::cut(kind, 100))
+    types.find(is_piece).map(|kind| text::cut(kind, 100))
 }

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use crate::kit::api::Failure;
+use crate::kit::view::View;
 use proto::steadfast::api::v1::{
     ReadStreamRequest, ReadStreamResponse, StreamAddress, StreamMessage,
 };
 use proto::temporal::api::common::v1::Payload;
 use serde::de::IgnoredAny;
-use ui_kit::api::Failure;
-use ui_kit::view::View;
 
 /// A browser shows a page of this size without a noticeable pause.
 const ENTRIES_MAX: u32 = 1000;

@@ -10,20 +10,20 @@ mod message;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::Duration;
 
+use crate::kit::account::READ;
+use crate::kit::component::{icon, name};
+use crate::kit::view::View;
+use crate::kit::words::{counted, size, time};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ListStreamsRequest, StreamAddress, StreamInfo};
 use tokio::time::timeout;
-use ui_kit::account::READ;
-use ui_kit::component::{icon, name};
-use ui_kit::view::View;
-use ui_kit::words::{counted, size, time};
 
 use crate::routes::Routes;
 
-/// So many of the newest streams are unfolded. The script reads only those that are.
+/// This many of the newest streams are unfolded. The script reads only those that are.
 const UNFOLDED: usize = 3;
 /// How long an open page waits for the list when it reads itself again. No visitor waits then.
-const REFRESH_PATIENCE: Duration = Duration::from_secs(5);
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) fn routes() -> Routes {
     Routes::new().page("/namespaces/{namespace}/streams/entries", READ, entries::get).page(
@@ -53,7 +53,7 @@ impl Streams {
         let (namespace, stream) = (view.namespace.clone(), Some(owner.clone()));
         let call = view.call(ListStreamsRequest { namespace, stream });
         let answer = match view.is_refresh() {
-            true => timeout(REFRESH_PATIENCE, call).await.ok(),
+            true => timeout(REFRESH_TIMEOUT, call).await.ok(),
             false => view.in_time(call).await,
         };
         let list = match answer {
@@ -104,7 +104,7 @@ impl Streams {
                     b { @match name_of(info) { "" => "Workflow Stream", text => (name::shown(text, 200)), } }
                     " "
                     small {
-                        (prose::cut(&info.content_type, 100))
+                        (text::cut(&info.content_type, 100))
                         @if let Some(created) = time(info.create_time.as_ref()) { ", created " (view.when(created)) }
                         // The numbers of an open stream would lag behind what the script shows.
                         @if info.closed && messages > 0 { ", " (counted(messages, "message")) ", " (size(info.bytes)) }
@@ -138,11 +138,11 @@ fn digest(value: &impl Hash) -> String {
 mod tests {
     use std::sync::Arc;
 
+    use crate::kit::api::{Api, Failure, Server, Visitor};
     use axum::extract::FromRequestParts as _;
     use axum::http::Request;
     use bytes::Bytes;
     use futures_util::future::BoxFuture;
-    use ui_kit::api::{Api, Failure, Server, Visitor};
 
     use super::*;
 

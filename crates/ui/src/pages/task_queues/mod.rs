@@ -6,18 +6,18 @@ mod settings;
 mod workers;
 mod wrong;
 
+use crate::kit::account::{READ, WRITE};
+use crate::kit::api::Failure;
+use crate::kit::component::workflows_address;
+use crate::kit::component::{copy, name, none, problem};
+use crate::kit::listing::filter::quoted;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{number, span, span_text};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ListTaskQueuesRequest, Reason, TaskQueue};
 use proto::temporal::api::enums::v1::TaskQueueType;
-use ui_kit::account::{READ, WRITE};
-use ui_kit::api::Failure;
-use ui_kit::component::workflows_address;
-use ui_kit::component::{copy, name, none, problem};
-use ui_kit::listing::filter::quoted;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{number, span, span_text};
 
 use self::queue::{Queue, queues, rate, tasks};
 use crate::frame::{Page, Place};

@@ -2,14 +2,14 @@
 
 use std::cmp::Reverse;
 
+use crate::kit::component::problem::needs_attention;
+use crate::kit::component::{level_icon, name};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::number;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Problem, Reason};
 use proto::steadfast::jobs::v1::{Counts, Queue};
-use ui_kit::component::problem::needs_attention;
-use ui_kit::component::{level_icon, name};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::number;
 
 pub(crate) fn signed(count: u64) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
@@ -82,7 +82,8 @@ fn state(reason: Reason) -> &'static str {
         Reason::JobFails => "Jobs keep failing",
         Reason::JobsFailed => "Jobs have failed",
         Reason::DeadFlow => "A flow cannot end",
-        Reason::ScheduleMissedRuns => "A scheduler has stopped",
+        Reason::ScheduleMissedRuns => "A scheduler is overdue",
+        Reason::ScheduleActionFails => "A scheduler is failing",
         Reason::Paused | Reason::WaitsForTurn => "Paused",
         _ => "At a limit",
     }

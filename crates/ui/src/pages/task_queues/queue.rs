@@ -5,10 +5,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::kit::words::{number, span, time};
 use jiff::Timestamp;
 use proto::steadfast::api::v1::{TaskQueue, TaskQueueWorker};
 use proto::temporal::api::enums::v1::TaskQueueType;
-use ui_kit::words::{number, span, time};
 
 /// Queues that grow by less than this in a minute are not called growing.
 const GROWTH_MIN: f32 = 1.0;

@@ -1,5 +1,9 @@
 //! The limits of a task queue.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::view::View;
+use crate::kit::words::time;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::temporal::api::enums::v1::TaskQueueType;
@@ -8,10 +12,6 @@ use proto::temporal::api::workflowservice::v1::update_task_queue_config_request:
 use proto::temporal::api::workflowservice::v1::{
     DescribeTaskQueueRequest, DescribeTaskQueueResponse, UpdateTaskQueueConfigRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::view::View;
-use ui_kit::words::time;
 
 use super::queue::tasks;
 use crate::frame::{Page, Place};

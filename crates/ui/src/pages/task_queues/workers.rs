@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::kit::component::chart::bar;
+use crate::kit::component::{icon, name, none};
+use crate::kit::listing::filter::quoted;
+use crate::kit::view::View;
+use crate::kit::words::{number, time};
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::TaskQueue;
 use proto::temporal::api::enums::v1::WorkerStatus as Status;
 use proto::temporal::api::worker::v1::{WorkerHeartbeat, WorkerSlotsInfo};
 use proto::temporal::api::workflowservice::v1::ListWorkersRequest;
-use ui_kit::component::chart::bar;
-use ui_kit::component::{icon, name, none};
-use ui_kit::listing::filter::quoted;
-use ui_kit::view::View;
-use ui_kit::words::{number, time};
 
 /// How many workers a page shows.
 const WORKERS_MAX: usize = 100;

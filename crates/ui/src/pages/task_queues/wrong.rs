@@ -1,12 +1,12 @@
 //! What is wrong with task queues: tasks wait, and no worker is there for them.
 
+use crate::kit::component::{coloured_icon, icon, name, problem, runbook};
+use crate::kit::view::View;
+use crate::kit::words::{number, span, span_text, time};
 use maud::{Markup, html};
-use prose::mistyped::similar;
 use proto::steadfast::api::v1::{Reason, TaskQueue};
 use runbooks::Runbook;
-use ui_kit::component::{coloured_icon, icon, name, problem, runbook};
-use ui_kit::view::View;
-use ui_kit::words::{number, span, span_text, time};
+use text::mistyped::similar;
 
 use super::queue::{Queue, left, tasks};
 

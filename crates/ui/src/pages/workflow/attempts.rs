@@ -2,26 +2,26 @@
 
 use std::collections::HashMap;
 
+use crate::kit::component::execution_failure::{stack_trace, title};
+use crate::kit::component::{condition, count, icon};
+use crate::kit::payloads::AnyMessage;
+use crate::kit::view::View;
+use crate::kit::words::{number, span_text, time};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ActivityAttempt, Condition, ListActivityAttemptsRequest};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
-use sdks::step::{Attempt, State};
-use ui_kit::component::execution_failure::{stack_trace, title};
-use ui_kit::component::{condition, count, icon};
-use ui_kit::payloads::AnyMessage;
-use ui_kit::view::View;
-use ui_kit::words::{number, span_text, time};
+use sdk_failures::step::{Attempt, State};
 
 use super::steps::{Kind, Row, Step};
 use super::target::Target;
 
-/// So many activities of a page are asked for their attempts. The others show their last one.
+/// This many activities of a page are asked for their attempts. The others show their last one.
 const ACTIVITIES_MAX: usize = 20;
 
-/// A step shows its latest attempts: at most so many, and fewer once the failures on the page have so many bytes.
+/// A step shows its latest attempts: at most this many, and fewer once the failures on the page have this many bytes.
 const OF_STEP_MAX: usize = 100;
 const FAILURES_ROOM: usize = 30_000;
 /// No failure takes more of a page.
@@ -238,7 +238,7 @@ pub(crate) fn table(
 
 fn outcome(line: &Alike<'_>) -> Markup {
     let (attempt, count) = (line.first, line.count);
-    match line.failure.map(sdks::failure::origin) {
+    match line.failure.map(sdk_failures::failure::origin) {
         Some(failure) => html! {
             (title(failure))
             @if count > 1 { " " span.soft { "same error " (number(count as i64)) " times" } }

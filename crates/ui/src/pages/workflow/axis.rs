@@ -1,8 +1,8 @@
 //! The time axis: where a moment is, which long waits are folded, and which times are written above it.
 
+use crate::kit::words::span_text;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
-use ui_kit::words::span_text;
 
 /// Room before the first moment and after the last one, in percent of the width.
 const MARGINS: (f64, f64) = (1.7, 4.0);

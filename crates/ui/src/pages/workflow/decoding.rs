@@ -3,12 +3,12 @@
 
 use std::collections::HashSet;
 
+use crate::kit::payloads::AnyMessage;
+use crate::kit::values::Values;
+use crate::kit::view::View;
 use proto::steadfast::api::v1::Explanation;
 use proto::temporal::api::enums::v1::EventType;
 use proto::temporal::api::history::v1::HistoryEvent;
-use ui_kit::payloads::AnyMessage;
-use ui_kit::values::Values;
-use ui_kit::view::View;
 
 use super::Workflow;
 use super::history::History;

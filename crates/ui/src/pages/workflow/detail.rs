@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use crate::kit::component::payload::{self, figures};
+use crate::kit::component::{count, execution_failure, style, workflow_address};
+use crate::kit::words::{span, span_text, time};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ActivityAttempt, Condition};
 use proto::temporal::api::common::v1::{Payload, RetryPolicy};
-use ui_kit::component::payload::{self, figures};
-use ui_kit::component::{count, execution_failure, look, workflow_address};
-use ui_kit::words::{span, span_text, time};
 
 use super::attempts;
 use super::steps::{Kind, Step};
@@ -15,7 +15,7 @@ use super::timeline::{NAME_MAX, Timeline, span_of};
 
 /// What a step shows of its data once the page has much already.
 const SHORT_BYTES: usize = 200;
-/// So many values of a heartbeat are shown.
+/// This many values of a heartbeat are shown.
 const DETAILS_MAX: usize = 4;
 
 pub(super) fn show(timeline: &Timeline<'_>, step: &Step<'_>, tries: &[ActivityAttempt]) -> Markup {
@@ -47,17 +47,17 @@ fn sentence(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
     let view = timeline.view;
     let by = |word: &str| {
         html! {
-            @if !step.identity.is_empty() { " " (word) " " code { (prose::cut(step.identity, NAME_MAX)) } }
+            @if !step.identity.is_empty() { " " (word) " " code { (text::cut(step.identity, NAME_MAX)) } }
         }
     };
-    let word = look(step.condition).word;
+    let word = style(step.condition).word;
     let result = step.result.first();
     html! {
         @match (step.kind, step.condition) {
             (Kind::Signal, _) => { "Sent" (by("by")) " at " (view.when(step.start)) "." },
             (Kind::SentSignal, condition) => {
                 @if condition == Condition::Failed { "Not delivered to " } @else { "Sent to " }
-                a.id href=(workflow_address(view, step.id, step.run_id)) { (prose::cut(step.id, NAME_MAX)) }
+                a.id href=(workflow_address(view, step.id, step.run_id)) { (text::cut(step.id, NAME_MAX)) }
                 " at " (view.when(step.start)) "."
                 @if condition == Condition::Failed { " Event " (step.result_event_id) " says why." }
             },
@@ -73,7 +73,7 @@ fn sentence(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
             (Kind::Timer, Condition::Completed) => @if let Some(at) = step.end { "Fired at " (view.when(at)) "." },
             (Kind::Child, _) => {
                 "The child workflow "
-                a.id href=(workflow_address(view, step.id, step.run_id)) { (prose::cut(step.id, NAME_MAX)) }
+                a.id href=(workflow_address(view, step.id, step.run_id)) { (text::cut(step.id, NAME_MAX)) }
                 @if step.is_pending() { " runs since " (view.when(step.start)) } @else { ": " (word.to_lowercase()) }
             },
             (Kind::SdkStep, Condition::Waiting) => {
@@ -175,7 +175,7 @@ fn settings(step: &Step<'_>) -> Markup {
             dl.list {
                 dt { "Attempts" }
                 dd { @if let Some(max) = recorded.attempts_max { "at most " (max) } @else { "no limit" } }
-                @if !step.identity.is_empty() { dt { "Last worker" } dd { (prose::cut(step.identity, NAME_MAX)) } }
+                @if !step.identity.is_empty() { dt { "Last worker" } dd { (text::cut(step.identity, NAME_MAX)) } }
                 @if let Some(took) = span_of(step) { dt { "Took" } dd { (span_text(took)) " with all attempts" } }
             }
         };

@@ -1,5 +1,11 @@
 //! Files: the history as JSON, and single payloads. And the addresses of Temporal's web UI.
 
+use crate::kit::account::READ;
+use crate::kit::api::Failure;
+use crate::kit::component::payload::{self, attachment, download};
+use crate::kit::payloads::AnyMessage;
+use crate::kit::values::Values;
+use crate::kit::view::View;
 use axum::body::Body;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Redirect, Response};
@@ -7,12 +13,6 @@ use bytes::Bytes;
 use futures_util::stream;
 use proto::temporal::api::common::v1::{Payload, Payloads, WorkflowExecution};
 use proto::temporal::api::history::v1::HistoryEvent;
-use ui_kit::account::READ;
-use ui_kit::api::Failure;
-use ui_kit::component::payload::{self, attachment, download};
-use ui_kit::payloads::AnyMessage;
-use ui_kit::values::Values;
-use ui_kit::view::View;
 
 use super::fields::{Value, fields, json};
 use super::load;

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use crate::kit::payloads::AnyMessage;
+use crate::kit::words;
 use jiff::Timestamp;
-use prose::cut;
 use prost::Message;
 use prost_reflect::{
     DynamicMessage, FieldDescriptor, Kind, MapKey, ReflectMessage as _, Value as Wire,
@@ -11,8 +12,7 @@ use prost_reflect::{
 use proto::temporal::api::common::v1::{Payload, Payloads};
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::history::v1::HistoryEvent;
-use ui_kit::payloads::AnyMessage;
-use ui_kit::words;
+use text::cut;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Value {

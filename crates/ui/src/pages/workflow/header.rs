@@ -1,12 +1,12 @@
 //! The top of the page: which workflow it is, how things stand, what people can do, and its facts.
 
+use crate::kit::component::{copy, count, icon, payload, workflows_address};
+use crate::kit::listing::filter::quoted;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{span_text, time};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Explanation};
-use ui_kit::component::{copy, count, icon, payload, workflows_address};
-use ui_kit::listing::filter::quoted;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{span_text, time};
 
 use super::Workflow;
 use super::target::Target;
@@ -63,7 +63,7 @@ pub(super) fn header(view: &View, workflow: &Workflow) -> Markup {
         header.flow {
             p.crumb {
                 a href=(view.link(["workflows"])) { "Workflows" } " / "
-                a href=(of_type(view, kind)) { (prose::cut(kind, VALUE_MAX)) }
+                a href=(of_type(view, kind)) { (text::cut(kind, VALUE_MAX)) }
             }
             div.row {
                 h1 { span.id { (target.id) } " " (copy(&target.id, "workflow id")) }
@@ -113,16 +113,22 @@ pub(super) fn facts(view: &View, workflow: &Workflow) -> Markup {
     html! {
         dl.facts id="facts" data-live {
             div {
-                dt { "Type" } dd { a href=(of_type(view, workflow.kind())) { (prose::cut(workflow.kind(), VALUE_MAX)) } }
+                dt { "Type" } dd { a href=(of_type(view, workflow.kind())) { (text::cut(workflow.kind(), VALUE_MAX)) } }
             }
             div {
                 dt { "Task queue" }
-                dd { a href=(view.link(["task-queues", &info.task_queue])) { (prose::cut(&info.task_queue, VALUE_MAX)) } }
+                dd { a href=(view.link(["task-queues", &info.task_queue])) { (text::cut(&info.task_queue, VALUE_MAX)) } }
             }
             div {
                 dt { "Started" }
                 dd {
                     (view.when(workflow.start)) @if workflow.close.is_none() { ", " (count::ago(view, workflow.start)) }
+                }
+            }
+            @if let Some(started) = workflow.started().filter(|started| !started.cron_schedule.is_empty()) {
+                div {
+                    dt { "Cron schedule" }
+                    dd { a href=(view.link(["cron-workflows", &workflow.target.id])) { (text::cut(&started.cron_schedule, VALUE_MAX)) } }
                 }
             }
             @if let Some(at) = delayed { div { dt { "Begins" } dd { (view.when(at)) ", " (count::until(view, at)) } } }
@@ -141,15 +147,15 @@ pub(super) fn facts(view: &View, workflow: &Workflow) -> Markup {
             } @else if !build.is_empty() {
                 div {
                     dt { "Build" }
-                    dd title=(build) { (prose::cut(build, BUILD_MAX)) }
+                    dd title=(build) { (text::cut(build, BUILD_MAX)) }
                 }
             }
             div {
                 dt { "Run" } dd { span.id { (workflow.target.run_id) } " " (copy(&workflow.target.run_id, "run id")) }
             }
-            @for (name, value) in attributes { div { dt { (name) } dd { (prose::cut(&payload::attribute(view, value), VALUE_MAX)) } } }
+            @for (name, value) in attributes { div { dt { (name) } dd { (text::cut(&payload::attribute(view, value), VALUE_MAX)) } } }
             @for (name, value) in info.memo.iter().flat_map(|memo| &memo.fields).take(10) {
-                div { dt { (prose::cut(name, VALUE_MAX)) } dd { (prose::cut(&payload::attribute(view, value), VALUE_MAX)) } }
+                div { dt { (text::cut(name, VALUE_MAX)) } dd { (text::cut(&payload::attribute(view, value), VALUE_MAX)) } }
             }
         }
     }
@@ -210,7 +216,7 @@ fn button(view: &View, target: &Target, action: &Action, class: &str) -> Markup 
             &if name.is_empty() {
                 "Signal…".to_owned()
             } else {
-                format!("Send {}…", prose::cut(name, 40).trim_end_matches('…'))
+                format!("Send {}…", text::cut(name, 40).trim_end_matches('…'))
             },
         ),
         ActionKind::TerminateWorkflow => link(target.page(view, ["terminate"]), "Terminate…"),
@@ -229,7 +235,9 @@ fn button(view: &View, target: &Target, action: &Action, class: &str) -> Markup 
         | ActionKind::RetryFailedJobs
         | ActionKind::ResumeFunction
         | ActionKind::RerunFunction
-        | ActionKind::CancelFunctionRun => ui_kit::component::problem::action_button(view, action),
+        | ActionKind::CancelFunctionRun => {
+            crate::kit::component::problem::action_button(view, action)
+        }
         ActionKind::Unspecified => html! {},
     }
 }

@@ -2,6 +2,12 @@
 
 use std::collections::{HashMap, HashSet};
 
+use crate::kit::component::form::hidden;
+use crate::kit::component::payload::{Room, figures};
+use crate::kit::component::{execution_failure, icon};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{counted, number, size, span_text, time};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use prost::Message;
@@ -9,13 +15,8 @@ use proto::steadfast::api::v1::{Explanation, link::Target as LinkTarget};
 use proto::temporal::api::enums::v1::{EventType, WorkflowTaskFailedCause};
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
-use sdks::step::{Marker, State};
-use ui_kit::component::form::hidden;
-use ui_kit::component::payload::{Room, figures};
-use ui_kit::component::{execution_failure, icon};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number, size, span_text, time};
+use sdk_failures::small::{self, Note};
+use sdk_failures::step::{Marker, State};
 
 use super::fields::{Value, fields};
 use super::steps::{Kind, Step};
@@ -46,15 +47,16 @@ struct Line<'a> {
 
 /// Events that say what happened, without those that only say that a worker took something.
 fn is_key(event: &HistoryEvent) -> bool {
-    !matches!(
-        event.event_type(),
-        EventType::WorkflowTaskScheduled
-            | EventType::WorkflowTaskStarted
-            | EventType::WorkflowTaskCompleted
-            | EventType::ActivityTaskStarted
-            | EventType::ChildWorkflowExecutionStarted
-            | EventType::NexusOperationStarted
-    )
+    !small::is_internal(event)
+        && !matches!(
+            event.event_type(),
+            EventType::WorkflowTaskScheduled
+                | EventType::WorkflowTaskStarted
+                | EventType::WorkflowTaskCompleted
+                | EventType::ActivityTaskStarted
+                | EventType::ChildWorkflowExecutionStarted
+                | EventType::NexusOperationStarted
+        )
 }
 
 /// The type's name as in the API: `ActivityTaskScheduled`.
@@ -253,11 +255,11 @@ impl<'a> History<'a> {
             @if fields.iter().any(|field| simple(&field.value)) {
                 dl.list {
                     @for field in fields.iter().filter(|field| simple(&field.value)) {
-                        dt { (prose::cut(&field.name, NAME_MAX)) }
+                        dt { (text::cut(&field.name, NAME_MAX)) }
                         dd {
                             @match &field.value {
                                 Value::Text(text) => {
-                                    (prose::cut(text, TEXT_MAX))
+                                    (text::cut(text, TEXT_MAX))
                                 },
                                 Value::Event(id) if here(*id) => a href={ "#e" (id) } { (id) },
                                 Value::Event(id) => {
@@ -275,7 +277,7 @@ impl<'a> History<'a> {
                 @match &field.value {
                     Value::Data(payloads) => {
                         @let address = target.data(view, event.event_id, &field.name);
-                        (figures(&prose::cut(&field.name, NAME_MAX), payloads, &address, room))
+                        (figures(&text::cut(&field.name, NAME_MAX), payloads, &address, room))
                     },
                     Value::Failure(failure) => ul.tree { (execution_failure::causes(failure, 0)) },
                     _ => {},
@@ -292,7 +294,7 @@ impl<'a> History<'a> {
 
 /// What matters most about an event, and how its name looks.
 fn note(event: &HistoryEvent, step: Option<&Step<'_>>) -> (String, &'static str) {
-    let short = |text: &str| prose::cut(text, NAME_MAX);
+    let short = |text: &str| text::cut(text, NAME_MAX);
     if let Some(marker) = Marker::read(event) {
         return note_of_attempt(&marker);
     }
@@ -355,7 +357,11 @@ fn note(event: &HistoryEvent, step: Option<&Step<'_>>) -> (String, &'static str)
         Some(Attributes::WorkflowExecutionTerminatedEventAttributes(ended)) => {
             (short(&ended.reason), "")
         }
-        Some(Attributes::MarkerRecordedEventAttributes(marker)) => (short(&marker.marker_name), ""),
+        Some(Attributes::MarkerRecordedEventAttributes(marker)) => match Note::read(marker) {
+            Some(Note::Warning(message)) => (short(&message), "c is-warn"),
+            Some(Note::Patch(name)) => (format!("patch {}", short(&name)), ""),
+            Some(Note::Internal) | None => (short(&marker.marker_name), ""),
+        },
         Some(Attributes::TimerStartedEventAttributes(timer)) => (short(&timer.timer_id), ""),
         Some(Attributes::TimerFiredEventAttributes(timer)) => (short(&timer.timer_id), ""),
         _ => (String::new(), ""),
@@ -375,7 +381,7 @@ fn note_of_attempt(Marker { name, attempt, .. }: &Marker<'_>) -> (String, &'stat
     };
     let is_only = attempt.number == 1 && attempt.state != State::Retrying;
     let number = if is_only { String::new() } else { format!(", attempt {}", attempt.number) };
-    (format!("{}{number}, {}", prose::cut(name, NAME_MAX), prose::cut(&outcome, NAME_MAX)), class)
+    (format!("{}{number}, {}", text::cut(name, NAME_MAX), text::cut(&outcome, NAME_MAX)), class)
 }
 
 #[cfg(test)]

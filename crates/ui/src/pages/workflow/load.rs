@@ -2,6 +2,9 @@
 
 use std::ops::RangeInclusive;
 
+use crate::kit::api::Failure;
+use crate::kit::component::payload::LEFT_OUT;
+use crate::kit::view::View;
 use prost::Message as _;
 use proto::steadfast::api::v1::ListTaskQueuesRequest;
 use proto::temporal::api::common::v1::WorkflowExecution;
@@ -13,17 +16,14 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeWorkflowExecutionRequest, DescribeWorkflowExecutionResponse,
     GetWorkflowExecutionHistoryRequest, GetWorkflowExecutionHistoryReverseRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::payload::LEFT_OUT;
-use ui_kit::view::View;
 
 use super::target::Target;
 
-/// A page reads at most so many events. Those before them are on other pages.
+/// A page reads at most this many events. Those before them are on other pages.
 const EVENTS_MAX: i64 = 5_000;
-/// A page reads about so many bytes of events, because very many visitors may open one at the same time.
+/// A page reads about this many bytes of events, because very many visitors may open one at the same time.
 const BYTES_MAX: i64 = 8 << 20;
-/// A larger event counts only so many bytes, so that one large result does not hide all steps before it.
+/// A larger event counts only this many bytes, so that one large result does not hide all steps before it.
 const EVENT_BYTES_MAX: i64 = 2 << 20;
 /// The largest page of the API. It counts steps of the workflow, and one may have thousands of events.
 pub(crate) const PAGE: i32 = 256;
@@ -147,7 +147,7 @@ async fn first_reverse_page(
     }
 }
 
-/// As large as needed: `size` had `count` events, and so many are still `needed`.
+/// As large as needed: `size` had `count` events, and `needed` more are missing.
 fn next_size(needed: i64, count: i64, size: i32) -> i32 {
     let wanted = needed.max(0) * i64::from(size) / count.max(1) + 1;
     i32::try_from(wanted).map_or(PAGE, |wanted| wanted.min(PAGE))

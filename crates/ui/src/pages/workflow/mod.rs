@@ -18,6 +18,13 @@ pub(crate) mod target;
 pub(crate) mod timeline;
 mod version;
 
+use crate::kit::account::READ;
+use crate::kit::api::Failure;
+use crate::kit::component::payload::Room;
+use crate::kit::component::{condition, none, style, why};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{number, time};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use futures_util::future::join5;
@@ -29,13 +36,6 @@ use proto::temporal::api::history::v1::{HistoryEvent, WorkflowExecutionStartedEv
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionResponse;
 use runbooks::Runbook;
-use ui_kit::account::READ;
-use ui_kit::api::Failure;
-use ui_kit::component::payload::Room;
-use ui_kit::component::{condition, look, none, why};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{number, time};
 
 use self::history::History;
 use self::steps::{Row, Steps};
@@ -175,7 +175,7 @@ async fn show(view: View, target: Target, options: Values) -> Result<Response, F
             div.flow { (side::side(&view, &workflow, &found, &related)) (side::queries(&view, &workflow)) }
         }
     };
-    let title = format!("{}: {}", look(workflow.condition()).word, workflow.target.id);
+    let title = format!("{}: {}", style(workflow.condition()).word, workflow.target.id);
     let mut page = Page::new(Place::Workflows, title, main);
     let asks_worker = workflow.close.is_none() && workflow.has_workers;
     page.cost = asks_worker.then_some(COST + COST_OF_EVENT * workflow.events.len() as f64);
@@ -192,7 +192,7 @@ async fn missing(view: &View, target: &Target) -> Response {
         }
         a href=(view.link(["workflows"])) { "Show all workflows" }
     };
-    let title = format!("No workflow “{}”", prose::cut(&target.id, timeline::NAME_MAX));
+    let title = format!("No workflow “{}”", text::cut(&target.id, timeline::NAME_MAX));
     let page = Page::new(Place::Workflows, title.as_str(), none(&title, &explanation));
     (StatusCode::NOT_FOUND, page.show(view).await).into_response()
 }
@@ -290,8 +290,8 @@ async fn timeline_section(
                 } }
                 @if !name.is_empty() {
                     a.tag href=(options.changed(&[("name", ""), ("rows", "")], "steps")) title="Show all steps" {
-                        "Only " b { (prose::cut(name, timeline::NAME_MAX)) }
-                        (ui_kit::component::icon("i-x"))
+                        "Only " b { (text::cut(name, timeline::NAME_MAX)) }
+                        (crate::kit::component::icon("i-x"))
                     }
                 }
                 fieldset.seg.end {

@@ -1,16 +1,16 @@
 //! Other work that belongs to a workflow: the event that has started it, and what the ids in its input and result stand for.
 
+use crate::kit::component::{name, payload};
+use crate::kit::view::View;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::DescribeEventRequest;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use serde_json::Value;
-use ui_kit::component::{name, payload};
-use ui_kit::view::View;
 
 use super::Workflow;
 use crate::pages::find;
 
-/// So many values of the data may be ids.
+/// This many values of the data may be ids.
 const VALUES_MAX: usize = 50;
 
 /// Nothing if there is no such work.

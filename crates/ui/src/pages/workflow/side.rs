@@ -1,18 +1,18 @@
 //! Beside the history: input, result, what caused a failure, relations and queries.
 
+use crate::kit::component::payload::{Room, empty_figure, figures};
+use crate::kit::component::{
+    coloured_icon, execution_failure, icon, style, workflow_address, workflows_address,
+};
+use crate::kit::listing::filter::quoted;
+use crate::kit::view::View;
+use crate::kit::words::counted;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::common::v1::{Payloads, WorkflowExecution};
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
-use ui_kit::component::payload::{Room, empty_figure, figures};
-use ui_kit::component::{
-    coloured_icon, execution_failure, icon, look, workflow_address, workflows_address,
-};
-use ui_kit::listing::filter::quoted;
-use ui_kit::view::View;
-use ui_kit::words::counted;
 
 use super::Workflow;
 use super::steps::{Kind, Step, Steps};
@@ -131,8 +131,8 @@ fn relations(view: &View, workflow: &Workflow, steps: &Steps<'_>) -> Markup {
     let filter = format!("ParentWorkflowId = {}", quoted(&target.id));
     let this = html! {
         li {
-            @let look = look(workflow.condition());
-            (coloured_icon(look.icon, look.class)) " " a aria-current="true" { (prose::cut(&target.id, ID_MAX)) } " "
+            @let style = style(workflow.condition());
+            (coloured_icon(style.icon, style.class)) " " a aria-current="true" { (text::cut(&target.id, ID_MAX)) } " "
             span.soft { "this one" }
             @if !children.is_empty() {
                 ul {
@@ -151,7 +151,7 @@ fn relations(view: &View, workflow: &Workflow, steps: &Steps<'_>) -> Markup {
     let above = |execution: &WorkflowExecution, word: &str, below: Markup| {
         html! {
             li {
-                (icon("k-child")) " " a href=(other(execution)) { (prose::cut(&execution.workflow_id, ID_MAX)) } " "
+                (icon("k-child")) " " a href=(other(execution)) { (text::cut(&execution.workflow_id, ID_MAX)) } " "
                 span.soft { (word) }
                 ul { (below) }
             }
@@ -182,16 +182,16 @@ fn relations(view: &View, workflow: &Workflow, steps: &Steps<'_>) -> Markup {
 }
 
 fn child_line(view: &View, child: &Step<'_>) -> Markup {
-    let look = look(if child.condition == Condition::Unspecified {
+    let style = style(if child.condition == Condition::Unspecified {
         Condition::Running
     } else {
         child.condition
     });
     html! {
         li {
-            (coloured_icon(look.icon, look.class)) " "
-            a href=(workflow_address(view, child.id, child.run_id)) { (prose::cut(child.id, ID_MAX)) }
-            " " span.soft { (prose::cut(&child.name, ID_MAX)) }
+            (coloured_icon(style.icon, style.class)) " "
+            a href=(workflow_address(view, child.id, child.run_id)) { (text::cut(child.id, ID_MAX)) }
+            " " span.soft { (text::cut(&child.name, ID_MAX)) }
         }
     }
 }

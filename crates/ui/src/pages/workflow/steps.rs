@@ -5,6 +5,8 @@ mod small_sdk;
 use std::borrow::Cow;
 use std::collections::HashMap;
 
+use crate::kit::component::payload::string;
+use crate::kit::words::{span, time};
 use jiff::Timestamp;
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::common::v1::{Payload, Payloads, WorkflowExecution};
@@ -15,13 +17,11 @@ use proto::temporal::api::history::v1::{ActivityTaskScheduledEventAttributes, Hi
 use proto::temporal::api::update::v1::outcome;
 use proto::temporal::api::workflow::v1::PendingActivityInfo;
 use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionResponse;
-use sdks::marker::LocalActivity;
-use sdks::small::Timer;
-use sdks::step::Attempt;
-use ui_kit::component::payload::string;
-use ui_kit::words::{span, time};
+use sdk_failures::marker::LocalActivity;
+use sdk_failures::small::Timer;
+use sdk_failures::step::Attempt;
 
-/// So many failures in a row mean that somebody should look, as for Temporal's `TemporalReportedProblems`.
+/// This many failures in a row mean that somebody should look, as for Temporal's `TemporalReportedProblems`.
 const STUCK_ATTEMPTS: i32 = 5;
 /// From this number on, steps with the same name are one row.
 const ALIKE: usize = 8;
@@ -144,8 +144,8 @@ pub(crate) fn steps<'a>(
     now: Option<&'a DescribeWorkflowExecutionResponse>,
 ) -> Steps<'a> {
     let mut steps = Steps::default();
-    let recorded = sdks::step::Steps::read(events);
-    for event in events.iter().filter(|event| !small_sdk::is_part_of_step(event, &recorded)) {
+    let recorded = sdk_failures::step::Steps::read(events);
+    for event in events.iter().filter(|event| !small_sdk::is_hidden(event, &recorded)) {
         if let (Some(attributes), Some(at)) = (&event.attributes, time(event.event_time.as_ref())) {
             steps.read(event, attributes, at);
         }
@@ -207,7 +207,8 @@ impl<'a> Steps<'a> {
             Attributes::WorkflowTaskTimedOutEventAttributes(_) => self.code.failed.push((at, None)),
             Attributes::ActivityTaskScheduledEventAttributes(activity) => {
                 let name = activity.activity_type.as_ref().map_or("", |kind| &kind.name);
-                let step = self.begin(event, at, Kind::Activity, sdks::session::shown_name(name));
+                let step =
+                    self.begin(event, at, Kind::Activity, sdk_failures::session::shown_name(name));
                 step.id = &activity.activity_id;
                 step.scheduled = Some(activity);
                 step.decided = activity.workflow_task_completed_event_id;
@@ -282,6 +283,7 @@ impl<'a> Steps<'a> {
                 step.name = match (step.summary.take(), Timer::read(&timer.timer_id)) {
                     (Some(summary), _) => summary.into(),
                     (None, Some(Timer::Sleep)) => "Sleep".into(),
+                    (None, Some(Timer::Until)) => "Condition timeout".into(),
                     (None, Some(Timer::Signal(name))) => format!("Timeout for {name}").into(),
                     (None, _) => "Timer".into(),
                 };

@@ -2,13 +2,13 @@
 
 use std::convert::Infallible;
 
+use crate::kit::component::workflow_address;
+use crate::kit::values::Values;
+use crate::kit::view::{View, decoded};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use proto::steadfast::api::v1::StreamAddress;
 use proto::temporal::api::common::v1::WorkflowExecution;
-use ui_kit::component::workflow_address;
-use ui_kit::values::Values;
-use ui_kit::view::{View, decoded};
 
 /// The addresses are `/namespaces/NAMESPACE/workflows/ID/RUN/…`.
 const ID: usize = 4;
@@ -44,7 +44,7 @@ impl Target {
     /// A page below that of the run, such as the form for a signal.
     pub(crate) fn page<const N: usize>(&self, view: &View, parts: [&str; N]) -> String {
         let parts: String =
-            parts.into_iter().map(|part| format!("/{}", ui_kit::view::segment(part))).collect();
+            parts.into_iter().map(|part| format!("/{}", crate::kit::view::segment(part))).collect();
         // The latest run has an empty part, or the next part would be read as the id of a run.
         let run = if self.run_id.is_empty() { "/;" } else { "" };
         self.address(view) + run + &parts
@@ -80,7 +80,7 @@ impl<S: Sync> FromRequestParts<S> for ActivityId {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ui_kit::view::segment;
+    use crate::kit::view::segment;
 
     #[test]
     fn ids_may_be_anything() {

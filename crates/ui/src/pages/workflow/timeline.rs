@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use crate::kit::component::chart::percent;
+use crate::kit::component::payload::{Room, first_value, text};
+use crate::kit::component::{count, execution_failure, icon, style};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::{counted, number, span_text, time};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ActivityAttempt, Condition};
-use ui_kit::component::chart::percent;
-use ui_kit::component::payload::{Room, first_value, text};
-use ui_kit::component::{count, execution_failure, icon, look};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number, span_text, time};
 
 use super::attempts::{Attempts, key as attempts_key, took};
 use super::axis::{Axis, LabelKind};
@@ -126,7 +126,7 @@ impl Timeline<'_> {
     fn grid(&self, axis: &Axis) -> Markup {
         let when = self.view.when(self.end());
         let end = match self.close {
-            Some(_) => format!("{} {when}", look(self.condition).word.to_lowercase()),
+            Some(_) => format!("{} {when}", style(self.condition).word.to_lowercase()),
             None => when,
         };
         html! {
@@ -179,7 +179,7 @@ impl Timeline<'_> {
                     @match last {
                         Some((at, failure)) => p {
                             "Reported failure " (count::ago(self.view, *at)) ". "
-                            @if let Some(failure) = failure.map(sdks::failure::origin) {
+                            @if let Some(failure) = failure.map(sdk_failures::failure::origin) {
                                 (execution_failure::title(failure))
                                 (execution_failure::stack_trace(failure))
                             } @else { "The worker did not answer in time." }
@@ -212,7 +212,7 @@ impl Timeline<'_> {
                 summary {
                     span class=(if failed > 0 { "step-name is-bad" } else { "step-name" }) {
                         (icon(kind_icon(first.kind)))
-                        span { b { (prose::cut(&first.name, NAME_MAX)) } " " @if !instant { small { (times) } } }
+                        span { b { (text::cut(&first.name, NAME_MAX)) } " " @if !instant { small { (times) } } }
                         em { (word) }
                     }
                     svg class=(if instant { "track" } else { "track thin" }) role="img"
@@ -278,24 +278,24 @@ impl Timeline<'_> {
 
     fn step_row(&self, axis: &Axis, step: &Step<'_>) -> Markup {
         let id = anchor(step);
-        let look = look(step.condition);
+        let style = style(step.condition);
         // A row has a colour only if somebody should look at it.
         let class = match step.condition {
             Condition::Retrying | Condition::Stuck | Condition::Failed | Condition::TimedOut => {
-                look.class
+                style.class
             }
             _ => "",
         };
         let open = self.options.raw("step") == id;
         let tries = self.attempts.get(&attempts_key(step));
         let when = self.view.when(step.start);
-        let spoken = format!("{}, began {when}", look.word);
+        let spoken = format!("{}, began {when}", style.word);
         html! {
             details.step.pending[step.is_pending()].failed[step.has_failed()] id=(id) open[open || self.opens(step)] {
                 summary {
                     span class={ "step-name " (class) } {
                         (icon(kind_icon(step.kind)))
-                        span { b { (prose::cut(&step.name, NAME_MAX)) } " " small { (hint(step)) } }
+                        span { b { (text::cut(&step.name, NAME_MAX)) } " " small { (hint(step)) } }
                         em { (self.word(step)) }
                     }
                     svg.track role="img" aria-label=(spoken) {
@@ -349,7 +349,7 @@ impl Timeline<'_> {
                 (_, Condition::Completed) if step.attempt > 1 => { (lasted) ", " (attempts) },
                 (_, Condition::Completed) => (lasted),
                 (_, Condition::Failed | Condition::TimedOut) => {
-                    (look(step.condition).word.to_lowercase())
+                    (style(step.condition).word.to_lowercase())
                     @if step.attempt > 1 { ", " (attempts) }
                 },
                 (_, Condition::Retrying | Condition::Stuck) => (counted(i64::from(step.failures()), "attempt")),
@@ -359,7 +359,7 @@ impl Timeline<'_> {
                 },
                 (_, Condition::Running | Condition::Waiting) if self.close.is_some() => "left open",
                 (Kind::SdkStep, Condition::Waiting) => "interrupted",
-                (_, condition) => (look(condition).word.to_lowercase()),
+                (_, condition) => (style(condition).word.to_lowercase()),
             }
         }
     }
@@ -368,7 +368,7 @@ impl Timeline<'_> {
         let from = axis.x(step.start);
         let (to, title, shape) = match (step.end, step.expires) {
             (Some(end), _) => {
-                (end, format!("{} {}", look(step.condition).word, self.view.when(end)), "")
+                (end, format!("{} {}", style(step.condition).word, self.view.when(end)), "")
             }
             (None, Some(expires)) if self.close.is_none() => {
                 (expires, format!("will fire {}", self.view.when(expires)), "o")
@@ -387,10 +387,10 @@ impl Timeline<'_> {
         let end = step.end.unwrap_or(self.end());
         let title = format!(
             "{} {}",
-            look(step.condition).word,
+            style(step.condition).word,
             span_of(step).map(span_text).unwrap_or_default()
         );
-        let class = format!("{}{class}", look(step.condition).class);
+        let class = format!("{}{class}", style(step.condition).class);
         html! {
             (bar(axis.x(step.start), axis.x(end), &class, &title))
             @if step.has_failed() { (mark(axis.x(end), "is-bad", CROSS, "x", "")) }
@@ -444,9 +444,10 @@ impl Timeline<'_> {
             time(attempt.started_time.as_ref()).map(|at| self.view.when(at)).unwrap_or_default();
         let took = took(attempt).map(span_text).unwrap_or_default();
         let outcome = match &attempt.failure {
-            Some(failure) => {
-                prose::cut(&execution_failure::kind(sdks::failure::origin(failure)), NAME_MAX)
-            }
+            Some(failure) => text::cut(
+                &execution_failure::kind(sdk_failures::failure::origin(failure)),
+                NAME_MAX,
+            ),
             None if attempt.same_failure => "same error".to_owned(),
             None => "completed".to_owned(),
         };
@@ -487,7 +488,7 @@ pub(super) fn hint(step: &Step<'_>) -> String {
             .or_else(|| Some(first_value(text(step.input.first()?)?)?.to_owned())),
     };
     let value = value.unwrap_or_default();
-    prose::cut(&value, HINT_MAX)
+    text::cut(&value, HINT_MAX)
 }
 
 /// What the marks mean.

@@ -1,11 +1,11 @@
 //! A cheap way to learn that nothing has changed: an open page asks for this text, and reads itself again only if it
 //! differs.
 
+use crate::kit::api::Failure;
+use crate::kit::view::View;
 use axum::response::IntoResponse;
 use maud::{Markup, html};
 use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionResponse;
-use ui_kit::api::Failure;
-use ui_kit::view::View;
 
 use super::target::Target;
 use super::{Workflow, load};

@@ -1,14 +1,14 @@
 //! Links and small forms that add a condition or a column to a list.
 
+use crate::kit::component::form::hidden;
+use crate::kit::component::{icon, name};
+use crate::kit::listing::filter::{Filter, name, quoted};
+use crate::kit::listing::list::List;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::number;
 use maud::{Markup, html};
 use proto::temporal::api::enums::v1::IndexedValueType;
-use ui_kit::component::form::hidden;
-use ui_kit::component::{icon, name};
-use ui_kit::listing::filter::{Filter, name, quoted};
-use ui_kit::listing::list::List;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::number;
 
 use super::counts::groups;
 use crate::pages::namespaces::attributes::{self, Attributes};
@@ -29,7 +29,7 @@ const SYSTEM: [(&str, &str); 9] = [
 const SPANS: [&str; 5] = ["15 minutes", "hour", "24 hours", "7 days", "30 days"];
 /// More of them are in a menu.
 const CUSTOM_MAX: usize = 3;
-/// So many values of an attribute are offered.
+/// This many values of an attribute are offered.
 const VALUES_MAX: usize = 12;
 
 /// "Add: type status started …"
@@ -39,11 +39,11 @@ pub(super) fn links(path: &str, list: &List, custom: &Attributes) -> Markup {
     html! {
         span.soft { "Add:" }
         @for (title, attribute) in SYSTEM { " " a href=(address(attribute)) { (title) } }
-        @for attribute in names().take(CUSTOM_MAX) { " " a href=(address(attribute)) { (prose::cut(attribute, 40)) } }
+        @for attribute in names().take(CUSTOM_MAX) { " " a href=(address(attribute)) { (text::cut(attribute, 40)) } }
         @if custom.len() > CUSTOM_MAX {
             details.menu {
                 summary { a { "more…" } }
-                ul { @for attribute in names().skip(CUSTOM_MAX) { li { a href=(address(attribute)) { (prose::cut(attribute, 40)) } } } }
+                ul { @for attribute in names().skip(CUSTOM_MAX) { li { a href=(address(attribute)) { (text::cut(attribute, 40)) } } } }
             }
         }
     }
@@ -63,7 +63,7 @@ pub(super) fn columns(path: &str, list: &List, custom: &Attributes) -> Markup {
                     li {
                         a href=(list.toggled(attribute).address(path)) aria-current=[is_shown.then_some("true")] {
                             @if is_shown { (icon("s-ok")) " " }
-                            (prose::cut(attribute, 40))
+                            (text::cut(attribute, 40))
                         }
                     }
                 }

@@ -1,14 +1,14 @@
 //! How many workflows there are by status.
 
+use crate::kit::component::{condition, payload};
+use crate::kit::listing::filter::Filter;
+use crate::kit::listing::list::List;
+use crate::kit::listing::{self, STUCK, count_of, status_tab};
+use crate::kit::view::View;
+use crate::kit::words::number;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::workflowservice::v1::CountWorkflowExecutionsRequest;
-use ui_kit::component::{condition, payload};
-use ui_kit::listing::filter::Filter;
-use ui_kit::listing::list::List;
-use ui_kit::listing::{self, STUCK, count_of, status_tab};
-use ui_kit::view::View;
-use ui_kit::words::number;
 
 const STATUS: &str = "ExecutionStatus";
 /// The table of counts does not know about parents, so without children the server must read each row.

@@ -2,27 +2,27 @@
 
 use std::fmt::Write;
 
+use crate::kit::api::Failure;
+use crate::kit::component::payload;
+use crate::kit::listing::list::List;
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::time;
 use axum::body::Body;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::{StreamExt, unfold};
 use jiff::Timestamp;
-use prose::csv;
 use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::ListWorkflowExecutionsRequest;
 use serde::de::IgnoredAny;
 use serde_json::json;
-use ui_kit::api::Failure;
-use ui_kit::component::payload;
-use ui_kit::listing::list::List;
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::time;
+use text::csv;
 
 /// The most rows of a file. The page says so.
 pub(super) const ROWS_MAX: usize = 100_000;
-/// So many rows are read at once.
+/// This many rows are read at once.
 const ROWS: i32 = 1_000;
 
 /// How a file is written.

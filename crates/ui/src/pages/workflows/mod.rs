@@ -10,7 +10,7 @@ mod saved_views;
 mod syntax;
 mod table;
 
-use ui_kit::account::{READ, WRITE};
+use crate::kit::account::{READ, WRITE};
 
 use crate::routes::Routes;
 

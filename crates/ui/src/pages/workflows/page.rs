@@ -2,6 +2,17 @@
 
 use std::collections::HashMap;
 
+use crate::kit::api::Failure;
+use crate::kit::component::first_steps::{FirstSteps, Template};
+use crate::kit::component::form::{Typed, hidden};
+use crate::kit::component::{icon, none, problem};
+use crate::kit::listing::filter::{Filter, quoted};
+use crate::kit::listing::list::List;
+use crate::kit::listing::typed::Reader;
+use crate::kit::listing::{STUCK, from_hex, in_words, pager, range, to_hex};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::number;
 use axum::response::{IntoResponse, Redirect, Response};
 use jiff::Timestamp;
 use maud::{Markup, html};
@@ -12,17 +23,6 @@ use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{
     ListWorkflowExecutionsRequest, ListWorkflowExecutionsResponse,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::first_steps::{FirstSteps, Template};
-use ui_kit::component::form::{Typed, hidden};
-use ui_kit::component::{icon, none, problem};
-use ui_kit::listing::filter::{Filter, quoted};
-use ui_kit::listing::list::List;
-use ui_kit::listing::typed::Reader;
-use ui_kit::listing::{STUCK, from_hex, in_words, pager, range, to_hex};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::number;
 
 use super::counts::{self, Counts};
 use super::refused_filter::{self, Refusal};
@@ -83,7 +83,7 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
     }
     let (found, counts, views, attributes, _) = tokio::join!(
         async {
-            match list.sort.is_some() && !list.is_patient {
+            match list.sort.is_some() && !list.waits_for_sort {
                 true => view.in_time(rows(&view, &list)).await,
                 false => Some(rows(&view, &list).await),
             }
@@ -101,7 +101,7 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
     let (found, slow_sort) = match found {
         Some(found) => (found, None),
         None => {
-            let anyway = List { is_patient: true, ..list.clone() }.address(&path);
+            let anyway = List { waits_for_sort: true, ..list.clone() }.address(&path);
             let sort = list.sort.take().map(|sort| (sort, anyway));
             list = list.first_page();
             (rows(&view, &list).await, sort)
@@ -144,7 +144,7 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
             (counts::tabs(&path, &list, known.counts.as_ref()))
             @if let Some((sort, anyway)) = &slow_sort {
                 p.note {
-                    "To sort so many workflows by " (prose::cut(&sort.column, 40))
+                    "To sort so many workflows by " (text::cut(&sort.column, 40))
                     " may take some seconds. These are the running ones, and then the latest. "
                     a href=(anyway) { "Sort anyway" }
                 }

@@ -1,14 +1,14 @@
 //! A filter that the server refuses: what is wrong with it, and what was probably meant. Also why a filter finds nothing.
 
+use crate::kit::api::Failure;
+use crate::kit::listing::STUCK;
+use crate::kit::listing::filter::{Comparison, Filter, quoted};
+use crate::kit::listing::list::List;
+use crate::kit::view::View;
+use crate::kit::words::{number, span_text};
 use maud::{Markup, html};
-use prose::mistyped::similar;
 use proto::temporal::api::workflowservice::v1::ListWorkflowExecutionsRequest;
-use ui_kit::api::Failure;
-use ui_kit::listing::STUCK;
-use ui_kit::listing::filter::{Comparison, Filter, quoted};
-use ui_kit::listing::list::List;
-use ui_kit::view::View;
-use ui_kit::words::{number, span_text};
+use text::mistyped::similar;
 
 use super::counts::{STATUSES, groups};
 use crate::pages::namespaces::attributes::Attributes;
@@ -162,9 +162,9 @@ pub(super) async fn other_type(view: &View, list: &List, filter: &Filter) -> Opt
         list.filtered(&filter).address(&view.link(["workflows"]))
     };
     Some(html! {
-        "There is no type " (prose::cut(&asked, 60)) ". "
+        "There is no type " (text::cut(&asked, 60)) ". "
         @if let Some(name) = meant {
-            "Did you mean " a href=(address(name)) { (prose::cut(name, 60)) } "? It has " (number(count)) ". "
+            "Did you mean " a href=(address(name)) { (text::cut(name, 60)) } "? It has " (number(count)) ". "
         }
     })
 }

@@ -1,11 +1,11 @@
 //! Saves a view, or deletes one.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::Typed;
+use crate::kit::listing::list::List;
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use proto::steadfast::api::v1::{DeleteSavedViewRequest, SaveViewRequest, SavedView};
-use ui_kit::api::Failure;
-use ui_kit::component::form::Typed;
-use ui_kit::listing::list::List;
-use ui_kit::view::View;
 
 use super::page;
 

@@ -1,13 +1,13 @@
 //! Saved views: lists with a name, for everyone in the namespace.
 
+use crate::kit::account::WRITE;
+use crate::kit::component::form::{Typed, buttons, hidden};
+use crate::kit::component::name;
+use crate::kit::listing::list::{List, Sort};
+use crate::kit::view::View;
+use crate::kit::words::number;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::SavedView;
-use ui_kit::account::WRITE;
-use ui_kit::component::form::{Typed, buttons, hidden};
-use ui_kit::component::name;
-use ui_kit::listing::list::{List, Sort};
-use ui_kit::view::View;
-use ui_kit::words::number;
 
 /// The list that a saved view shows.
 fn list(saved: &SavedView) -> List {

@@ -1,7 +1,7 @@
 //! A short help for writing filters.
 
+use crate::kit::listing::list::List;
 use maud::{Markup, html};
-use ui_kit::listing::list::List;
 
 /// Examples, and what each finds.
 const EXAMPLES: [(&str, &str); 15] = [

@@ -2,16 +2,16 @@
 
 use std::collections::HashMap;
 
+use crate::kit::component::{condition, icon, name, payload, st, style, workflow_address};
+use crate::kit::listing::filter::{Comparison, Filter};
+use crate::kit::listing::list::List;
+use crate::kit::view::View;
+use crate::kit::words::{span_between, time};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, WorkflowSummary};
 use proto::temporal::api::common::v1::{Payload, WorkflowExecution};
 use proto::temporal::api::enums::v1::IndexedValueType;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
-use ui_kit::component::{condition, icon, look, name, payload, st, workflow_address};
-use ui_kit::listing::filter::{Comparison, Filter};
-use ui_kit::listing::list::List;
-use ui_kit::view::View;
-use ui_kit::words::{span_between, time};
 
 use crate::pages::namespaces::attributes::Attributes;
 
@@ -73,7 +73,7 @@ pub(super) fn table(
                         @if is_sortable(column, attributes) {
                             (heading(path, list, column, column, *numeric, if *numeric { "r" } else { "" }))
                         } @else {
-                            th { (prose::cut(column, 40)) }
+                            th { (text::cut(column, 40)) }
                         }
                     }
                 }
@@ -108,7 +108,7 @@ fn heading(
     html! {
         th class=[Some(class).filter(|class| !class.is_empty())] aria-sort=[direction] {
             a href=(list.sorted(column, descending).address(path)) {
-                (prose::cut(title, 40))
+                (text::cut(title, 40))
                 @match sort {
                     Some(sort) if sort.descending => { " " (icon("i-down")) },
                     Some(_) => " ↑",
@@ -131,7 +131,8 @@ fn row<'a>(
     let summary = extra.summaries.get(index);
     let condition =
         summary.map(WorkflowSummary::condition).filter(|it| *it != Condition::Unspecified);
-    let look = look(condition.unwrap_or_else(|| condition::of_status(row.status().as_str_name())));
+    let style =
+        style(condition.unwrap_or_else(|| condition::of_status(row.status().as_str_name())));
     let started = time(row.start_time.as_ref());
     let took = started
         .map(|started| span_between(started, time(row.close_time.as_ref()).unwrap_or(view.now)));
@@ -142,8 +143,8 @@ fn row<'a>(
     };
     html! {
         tr {
-            td { input type="checkbox" name="run" value=(run_id) aria-label={ "Select " (prose::cut(&workflow_id, 60)) }; }
-            td { (st(&look, look.word)) }
+            td { input type="checkbox" name="run" value=(run_id) aria-label={ "Select " (text::cut(&workflow_id, 60)) }; }
+            td { (st(&style, style.word)) }
             td.all {
                 a.id href=(workflow_address(view, &workflow_id, &run_id)) { (name::id(&workflow_id, SHOWN)) }
                 @if children > 0 {
@@ -165,10 +166,10 @@ fn row<'a>(
                 }
             }
             @for (column, numeric) in columns {
-                td class=[numeric.then_some("r nw")] data-l=(prose::cut(column, 40)) {
+                td class=[numeric.then_some("r nw")] data-l=(text::cut(column, 40)) {
                     @if let Some(payload) = attribute(row, column) {
                         @let text = payload::attribute(view, payload);
-                        @if *numeric { (prose::cut(&text, 40)) } @else { (name::shown(&text, SHOWN)) }
+                        @if *numeric { (text::cut(&text, 40)) } @else { (name::shown(&text, SHOWN)) }
                     }
                 }
             }
@@ -180,7 +181,7 @@ fn children_text(count: i64) -> String {
     if count == 1 {
         "1 child".to_owned()
     } else {
-        format!("{} children", ui_kit::words::number(count))
+        format!("{} children", crate::kit::words::number(count))
     }
 }
 

@@ -1,6 +1,6 @@
 //! An app that answers as an SDK does. A program is a list of steps, and a list in it is a group of parallel steps.
 //!
-//! A step is an operation of the protocol. One without `op` runs code: it `takes` so many seconds, `fails` so many times first, and
+//! A step is an operation of the protocol. One without `op` runs code: it `takes` this many seconds, `fails` this many times first, and
 //! `returns` a value, or else the number of its attempt.
 
 use serde_json::{Value, json};

@@ -45,7 +45,8 @@ fn answer(world: &mut World, operations: &Value) {
 }
 
 fn annotate(world: &mut World, body: &Value) -> Result<(), String> {
-    let input = Input::Annotate(Box::new(Annotations::read(&body.to_string(), Vec::new())?));
+    let read = Annotations::read(&body.to_string(), Vec::new());
+    let input = Input::Annotate(Box::new(read.map_err(|error| error.to_string())?));
     let id = world.runs("f").remove(0).id;
     world.give(&id, input).map(drop).map_err(|rejection| rejection.to_string())
 }

@@ -3,6 +3,7 @@
 mod app;
 mod attached;
 mod backlog;
+mod crons;
 mod damage;
 mod endpoints;
 mod events;
@@ -13,5 +14,7 @@ mod permits;
 mod reruns;
 mod retention;
 mod runs;
+mod script;
+mod timeline;
 mod waits;
 mod world;

@@ -5,12 +5,12 @@ use serde_json::{Value, json};
 
 use super::world::World;
 
-/// The recorded times are in whole seconds, and Inngest's queue may be late by so many.
+/// The recorded times are in whole seconds, and Inngest's queue may be late by this many.
 const TOLERANCE: u64 = 4;
 
 #[derive(Deserialize)]
 struct Case {
-    /// The options of the function. Its only step `takes` so many seconds.
+    /// The options of the function. Its only step `takes` this many seconds.
     options: Value,
     takes: u64,
     events: Vec<Sent>,

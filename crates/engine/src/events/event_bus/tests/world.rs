@@ -11,10 +11,11 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::app::react;
+use super::timeline::{self, Timeline};
 use crate::events::event_bus::keys::{TIMER_ROW_AT, Table};
 use crate::events::event_bus::read::{Found, Read};
 use crate::events::event_bus::search::Search;
-use crate::events::event_bus::{Request, Response, State, Surroundings};
+use crate::events::event_bus::{BusContext, Request, Response, State};
 use crate::events::function_run::answer::Answer;
 use crate::events::function_run::endpoint::EndpointStart;
 use crate::events::function_run::{self, Input};
@@ -23,8 +24,8 @@ use crate::events::functions::{
     BUS_ID, Catalog, Event, LimitRule, Rule, event, id_bits, read_functions,
 };
 use crate::machine::{
-    Effect, Envelope, ExecutionState as _, FunctionCall, Journaled as _, Message, MessageAnswer,
-    Reply, handle, load,
+    AddressedMessage, Effect, ExecutionState as _, FunctionCall, Journaled as _, Message,
+    MessageAnswer, Reply, handle, load,
 };
 use crate::owned_rows::RowOwner as _;
 use crate::owned_rows::driver::Driver;
@@ -48,7 +49,7 @@ struct Run {
 
 enum Pending {
     /// From the run with this id, or from the bus.
-    Deliver(Option<String>, Envelope),
+    Deliver(Option<String>, AddressedMessage),
     Claim(String, String),
 }
 
@@ -62,10 +63,12 @@ pub(super) struct Call {
 
 pub(super) struct World {
     env: TestEnv,
-    catalog: Arc<Catalog>,
+    pub(super) catalog: Arc<Catalog>,
     programs: BTreeMap<String, Value>,
     pub(super) retention: Duration,
-    time: Timestamp,
+    pub(super) time: Timestamp,
+    /// How far `time` is ahead of the wall clock, and since when. The wall clock catches up.
+    set_back: (Duration, Timestamp),
     bus_behind: Duration,
     bus: State,
     pub(super) stored: Rows,
@@ -87,6 +90,8 @@ pub(super) struct World {
     pub(super) log: Vec<String>,
     /// The most rows that the bus has read since a test has reset this.
     pub(super) rows_read: usize,
+    /// Only the world of a story file has one. It empties the log.
+    pub(super) timeline: Option<Timeline>,
 }
 
 /// Tells a story in a calm world, and in stormy ones. Each function is as an SDK registers it, with its `program` for the
@@ -111,6 +116,7 @@ impl World {
             programs: BTreeMap::new(),
             retention: Duration::from_secs(DAY),
             time: BEGIN,
+            set_back: (Duration::ZERO, BEGIN),
             bus_behind: Duration::ZERO,
             bus: new_bus(),
             stored: Rows::new(),
@@ -126,6 +132,7 @@ impl World {
             is_stormy: seed > 0,
             log: Vec::new(),
             rows_read: 0,
+            timeline: None,
         };
         world.register(functions);
         world
@@ -166,9 +173,10 @@ impl World {
 
     fn now(&mut self) -> Now {
         let seed = self.random.below(usize::MAX) as u64;
+        let (step, since) = self.set_back;
         Now {
             time: self.time,
-            ahead: Duration::ZERO,
+            ahead: step.saturating_sub(self.time.since(since) / 9),
             set_back_to: Timestamp::MIN,
             seed,
             task_id: 0,
@@ -206,12 +214,12 @@ impl World {
         self.send_all(&json!({"name": name, "data": data}));
     }
 
-    /// So many seconds after the story's beginning, in milliseconds since the epoch.
+    /// This many seconds after the story's beginning, in milliseconds since the epoch.
     pub(super) fn millis_at(seconds: u64) -> i64 {
         BEGIN.after(Duration::from_secs(seconds)).millis()
     }
 
-    /// Lets everything happen up to so many seconds after the story's beginning.
+    /// Lets everything happen up to this many seconds after the story's beginning.
     pub(super) fn until(&mut self, seconds: u64) {
         // Events of the same moment get times that are nanoseconds apart.
         let end = BEGIN.after(Duration::from_secs(seconds) + Duration::from_micros(100));
@@ -228,6 +236,11 @@ impl World {
     /// As if a node whose clock is behind did the next work.
     pub(super) fn set_clock_back(&mut self, seconds: u64) {
         self.time = self.time.before(Duration::from_secs(seconds));
+    }
+
+    /// The server's time goes on, and nine of its seconds are ten of the wall clock.
+    pub(super) fn set_wall_clock_back(&mut self, seconds: u64) {
+        self.set_back = (Duration::from_secs(seconds), self.time);
     }
 
     /// From now on, the clock of the runs' node is ahead of that of the bus.
@@ -284,7 +297,7 @@ impl World {
         } else if !self.work.is_empty() {
             let index = if self.is_stormy { self.random.below(self.work.len()) } else { 0 };
             match self.work.remove(index) {
-                Pending::Deliver(from, envelope) => self.deliver(from, envelope),
+                Pending::Deliver(from, addressed) => self.deliver(from, addressed),
                 Pending::Claim(run_id, step_id) => self.call(run_id, step_id),
             }
         } else if let Some(index) = self.calls.iter().position(|call| call.ends <= time) {
@@ -295,19 +308,20 @@ impl World {
         } else {
             return false;
         }
+        timeline::record(self);
         true
     }
 
     fn advance_bus(&mut self) {
         let (mut now, env) = (self.now(), self.env.env());
         now.time = now.time.before(self.bus_behind);
-        let around = Surroundings {
+        let context = BusContext {
             catalog: Arc::clone(&self.catalog),
             limits: env.limits,
             retention: self.retention,
             clock: SteadyTime::of(self.time),
         };
-        let advanced = self.bus.advance(&mut now, (self.commits, self.commits + 1), &around);
+        let advanced = self.bus.advance(&mut now, (self.commits, self.commits + 1), &context);
         if let Some(queries) = advanced.reads {
             let found = Vec::from_iter(queries.iter().map(|query| find(&self.stored, query)));
             self.rows_read += found.iter().flatten().flatten().count();
@@ -324,11 +338,11 @@ impl World {
         self.work.extend(advanced.messages.into_iter().map(|it| Pending::Deliver(None, it)));
     }
 
-    fn deliver(&mut self, from: Option<String>, envelope: Envelope) {
+    fn deliver(&mut self, from: Option<String>, addressed: AddressedMessage) {
         if self.is_stormy && self.random.percent(20) {
-            self.work.push(Pending::Deliver(from.clone(), envelope.clone()));
+            self.work.push(Pending::Deliver(from.clone(), addressed.clone()));
         }
-        let Envelope { seq, id, message, .. } = envelope;
+        let AddressedMessage { seq, id, message, .. } = addressed;
         let answer = match message {
             Message::ToEventBus(requests) => {
                 let ticket = self.bus.submit(Request::OfRun(*requests));
@@ -350,7 +364,10 @@ impl World {
             }
             Message::ToFunctionRun(_) if !self.runs.contains_key(&id) => {
                 // The bus sends it again after a pause, which the stories have no time for.
-                self.work.push(Pending::Deliver(None, Envelope { seq, id, message, ..envelope }));
+                self.work.push(Pending::Deliver(
+                    None,
+                    AddressedMessage { seq, id, message, ..addressed },
+                ));
                 return;
             }
             Message::ToFunctionRun(news) => {
@@ -443,7 +460,7 @@ impl World {
 
     fn carry_out(&mut self, id: &str, effects: Vec<Effect>) {
         self.work.extend(effects.into_iter().filter_map(|effect| match effect {
-            Effect::Send(envelope) => Some(Pending::Deliver(Some(id.to_owned()), envelope)),
+            Effect::Send(addressed) => Some(Pending::Deliver(Some(id.to_owned()), addressed)),
             Effect::OfferFunctionCall(offer) => Some(Pending::Claim(id.to_owned(), offer.step_id)),
             Effect::Observe(_) => None,
             other => panic!("{other:?}"),

@@ -1,6 +1,6 @@
 //! Why a part of an expression has no value.
 
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, PartialEq, thiserror::Error)]
 pub(super) enum Failure {
     /// An operation has no value for its operands. The operation around it treats that like a missing field.
     #[error("{0}")]

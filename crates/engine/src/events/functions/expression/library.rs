@@ -7,8 +7,8 @@ use base64::Engine as _;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use jiff::SignedDuration;
-use prose::cut;
 use serde_json::Value as Json;
+use text::cut;
 
 use super::failure::Failure;
 use super::number::{Arithmetic, Number};

@@ -25,7 +25,7 @@ use self::evaluation::Evaluation;
 use self::failure::Failure;
 use self::library::Mode;
 pub use self::tree::Variables;
-use self::tree::{Node, Read, Tree};
+use self::tree::{Node, Read, Tree, TreeError};
 use self::value::Value;
 pub(crate) use self::work::Work;
 
@@ -40,25 +40,44 @@ pub struct Expression {
 /// What an expression reads of `event`, by pointer. Waits store it.
 pub(crate) type Known = Map<String, Json>;
 
+/// Why a text is no expression.
+#[derive(Debug, thiserror::Error)]
+pub enum CompileError {
+    #[error("an expression has more than {TEXT_MAX} bytes")]
+    TooLong,
+    #[error("`{text}` {cause}")]
+    Invalid { text: String, cause: TreeError },
+    #[error("`{text}` has curly quotes or unusual spaces; write `{plain}`")]
+    CurlyQuotes { text: String, plain: String },
+}
+
+/// Why an expression has no value for an event.
+#[derive(Debug, PartialEq, thiserror::Error)]
+#[error("`{text}` has failed: {failure}")]
+pub(crate) struct EvaluationError {
+    text: String,
+    failure: Failure,
+}
+
 impl Expression {
     /// # Errors
-    /// In words, with the text and the position of a syntax error.
-    pub fn compile(text: &str, variables: Variables) -> Result<Self, String> {
+    /// If the text is no valid expression over these variables.
+    pub fn compile(text: &str, variables: Variables) -> Result<Self, CompileError> {
         if text.len() > TEXT_MAX {
-            return Err(format!("an expression has more than {TEXT_MAX} bytes"));
+            return Err(CompileError::TooLong);
         }
-        let tree = Tree::parse(text, variables).map_err(|why| {
+        let tree = Tree::parse(text, variables).map_err(|cause| {
             // The text is not mended: it is stored as it is, and nodes of other releases must be able to read it.
-            match prose::typed::plain_quotes(text) {
-                plain if plain == text => format!("`{text}` {why}"),
-                plain => format!("`{text}` has curly quotes or unusual spaces; write `{plain}`"),
+            match text::typed::plain_quotes(text) {
+                plain if plain == text => CompileError::Invalid { text: text.to_owned(), cause },
+                plain => CompileError::CurlyQuotes { text: text.to_owned(), plain: plain.into() },
             }
         })?;
         Ok(Self { text: text.to_owned(), tree })
     }
 
     /// As [`Self::compile`]. An empty text is no expression.
-    pub fn optional(text: &str, variables: Variables) -> Result<Option<Self>, String> {
+    pub fn optional(text: &str, variables: Variables) -> Result<Option<Self>, CompileError> {
         // A long text of spaces would be stored, so it must be refused like any other long text.
         (text.len() > TEXT_MAX || !text.trim().is_empty())
             .then(|| Self::compile(text, variables))
@@ -81,10 +100,10 @@ impl Expression {
     }
 
     /// # Errors
-    /// Why the condition fails for this event, in words.
-    pub(crate) fn matches(&self, event: &Json, work: &mut Work) -> Result<bool, String> {
+    /// If the condition fails for this event.
+    pub(crate) fn matches(&self, event: &Json, work: &mut Work) -> Result<bool, EvaluationError> {
         let value = self.of_event(event, Mode::Lenient, work);
-        value.map(|value| value.is_true()).map_err(|failure| self.explain(&failure))
+        value.map(|value| value.is_true()).map_err(|failure| self.failed(failure))
     }
 
     /// The value as a key of flow control, which is never empty. There is none if the value is `false` or missing, or if the
@@ -114,9 +133,9 @@ impl Expression {
     ///
     /// # Errors
     /// As [`Self::matches`].
-    pub(crate) fn value(&self, event: &Json, work: &mut Work) -> Result<Json, String> {
+    pub(crate) fn value(&self, event: &Json, work: &mut Work) -> Result<Json, EvaluationError> {
         let value = self.of_event(event, Mode::Strict, work);
-        value.and_then(|value| value.to_json(work)).map_err(|failure| self.explain(&failure))
+        value.and_then(|value| value.to_json(work)).map_err(|failure| self.failed(failure))
     }
 
     /// [`Self::value`] as a text. It is empty for `null`, or if the expression fails.
@@ -190,7 +209,7 @@ impl Expression {
         Evaluation::new(self.tree.reads.iter().map(find), mode, work).result_of(node)
     }
 
-    fn explain(&self, failure: &Failure) -> String {
-        format!("`{}` has failed: {failure}", self.text)
+    fn failed(&self, failure: Failure) -> EvaluationError {
+        EvaluationError { text: self.text.clone(), failure }
     }
 }

@@ -6,9 +6,9 @@
 
 use std::fmt::Write as _;
 
-use prose::cut;
 use regex_lite::RegexBuilder;
 use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, HirKind};
+use text::cut;
 
 use super::failure::Failure;
 use super::work::Work;
@@ -112,7 +112,7 @@ impl<'t> Translation<'t> {
         Some(before)
     }
 
-    /// What follows in braces, or else so many bytes.
+    /// What follows in braces, or else this many bytes.
     fn argument(&mut self, bytes: usize) -> Option<&'t str> {
         if self.skip("{") {
             return self.until("}");

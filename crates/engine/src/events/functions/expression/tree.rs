@@ -73,17 +73,34 @@ pub(super) enum Quantifier {
     ExistsOne,
 }
 
+/// What is wrong with an expression, as the end of a sentence that begins with it.
+#[derive(Debug, thiserror::Error)]
+pub enum TreeError {
+    #[error("is not valid at line {line}, column {column}: {message}")]
+    Syntax { line: isize, column: isize, message: String },
+    #[error("is not valid")]
+    Invalid,
+    #[error("has more than {DEPTH_MAX} levels")]
+    TooDeep,
+    #[error("has a message type")]
+    MessageType,
+    #[error("names `{name}`, but there is only {known}; a text needs quotes")]
+    UnknownName { name: String, known: &'static str },
+    #[error("calls `{0}`, which the server does not know")]
+    UnknownFunction(String),
+    #[error("has a macro that the server does not know")]
+    UnknownMacro,
+}
+
 impl Tree {
-    /// # Errors
-    /// The end of a sentence that begins with the expression.
-    pub(super) fn parse(text: &str, variables: Variables) -> Result<Self, String> {
+    pub(super) fn parse(text: &str, variables: Variables) -> Result<Self, TreeError> {
         let parsed = PrattParser::new().max_recursion_depth(DEPTH_MAX).parse(text);
         let parsed = parsed.map_err(|errors| match errors.errors.first() {
             Some(first) => {
                 let (line, column) = first.pos;
-                format!("is not valid at line {line}, column {column}: {}", first.msg)
+                TreeError::Syntax { line, column, message: first.msg.clone() }
             }
-            None => "is not valid".to_owned(),
+            None => TreeError::Invalid,
         })?;
         let mut builder =
             Builder { variables, reads: Vec::new(), items: Vec::new(), coming: None, depth: 0 };
@@ -138,9 +155,9 @@ struct Builder<'p> {
 }
 
 impl<'p> Builder<'p> {
-    fn node(&mut self, parsed: &'p IdedExpr) -> Result<Node, String> {
+    fn node(&mut self, parsed: &'p IdedExpr) -> Result<Node, TreeError> {
         if self.depth > DEPTH_MAX {
-            return Err(format!("has more than {DEPTH_MAX} levels"));
+            return Err(TreeError::TooDeep);
         }
         if let Some(read) = self.path(parsed) {
             let index = self.reads.iter().position(|it| *it == read).unwrap_or(self.reads.len());
@@ -159,21 +176,24 @@ impl<'p> Builder<'p> {
             Expr::Map(map) => {
                 let entries = map.entries.iter().map(|entry| match &entry.expr {
                     EntryExpr::MapEntry(it) => Ok([self.node(&it.key)?, self.node(&it.value)?]),
-                    EntryExpr::StructField(_) => Err("has a message type".to_owned()),
+                    EntryExpr::StructField(_) => Err(TreeError::MessageType),
                 });
                 Node::Map(entries.collect::<Result<_, _>>()?)
             }
-            Expr::Struct(_) | Expr::Unspecified => return Err("has a message type".to_owned()),
+            Expr::Struct(_) | Expr::Unspecified => return Err(TreeError::MessageType),
         };
         self.depth -= 1;
         Ok(node)
     }
 
-    fn nodes(&mut self, all: impl IntoIterator<Item = &'p IdedExpr>) -> Result<Vec<Node>, String> {
+    fn nodes(
+        &mut self,
+        all: impl IntoIterator<Item = &'p IdedExpr>,
+    ) -> Result<Vec<Node>, TreeError> {
         all.into_iter().map(|parsed| self.node(parsed)).collect()
     }
 
-    fn name(&self, name: &str) -> Result<Node, String> {
+    fn name(&self, name: &str) -> Result<Node, TreeError> {
         if let Some(level) = self.items.iter().rposition(|item| *item == name) {
             return Ok(Node::Item(level));
         }
@@ -189,10 +209,10 @@ impl<'p> Builder<'p> {
             Variables::EventAndAsync => "`event` and `async`",
             Variables::Task => "`task`",
         };
-        Err(format!("names `{name}`, but there is only {known}; a text needs quotes"))
+        Err(TreeError::UnknownName { name: name.to_owned(), known })
     }
 
-    fn select(&mut self, select: &'p SelectExpr) -> Result<Node, String> {
+    fn select(&mut self, select: &'p SelectExpr) -> Result<Node, TreeError> {
         if let Some(name) = type_of_time(select) {
             return Ok(Node::Constant(Value::Type(name)));
         }
@@ -201,7 +221,7 @@ impl<'p> Builder<'p> {
         Ok(if select.test { Node::Has(operands) } else { Node::Index(operands) })
     }
 
-    fn call(&mut self, call: &'p CallExpr) -> Result<Node, String> {
+    fn call(&mut self, call: &'p CallExpr) -> Result<Node, TreeError> {
         Ok(match (call.func_name.as_str(), &call.args[..]) {
             (operators::LOGICAL_NOT, [one]) => Node::Not(self.node(one)?.into()),
             (operators::LOGICAL_AND, [a, b]) => Node::And([self.node(a)?, self.node(b)?].into()),
@@ -211,7 +231,7 @@ impl<'p> Builder<'p> {
                 Node::Conditional([self.node(test)?, self.node(a)?, self.node(b)?].into())
             }
             (name, arguments) => {
-                let unknown = || format!("calls `{name}`, which the server does not know");
+                let unknown = || TreeError::UnknownFunction(name.to_owned());
                 let function = Function::named(name).ok_or_else(unknown)?;
                 Node::Call(
                     function,
@@ -222,7 +242,7 @@ impl<'p> Builder<'p> {
     }
 
     /// The parser has expanded the macro into a fold. Its step tells which one it was.
-    fn r#macro(&mut self, fold: &'p ComprehensionExpr) -> Result<Node, String> {
+    fn r#macro(&mut self, fold: &'p ComprehensionExpr) -> Result<Node, TreeError> {
         let outer = self.coming.replace(&fold.iter_var);
         let range = self.node(&fold.iter_range)?;
         self.coming = outer;
@@ -242,7 +262,7 @@ impl<'p> Builder<'p> {
                 Some(result) => Node::Mapped([range, self.node(test)?, self.node(result)?].into()),
                 None => Node::Quantified(Quantifier::ExistsOne, [range, self.node(test)?].into()),
             },
-            _ => return Err("has a macro that the server does not know".to_owned()),
+            _ => return Err(TreeError::UnknownMacro),
         };
         self.items.pop();
         Ok(node)

@@ -17,7 +17,7 @@ use super::work::Work;
 
 /// What each value adds to a size, besides its bytes.
 const OWN_SIZE: usize = 8;
-/// To write a value as JSON takes so much work for each unit of its size.
+/// To write a value as JSON takes this much work for each unit of its size.
 const WRITING_WORK: usize = 2;
 
 pub(super) const TIMESTAMP_TYPE: &str = "google.protobuf.Timestamp";

@@ -98,9 +98,9 @@ struct OneOfTwelve {
 const ALL: [u128; 11] = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11];
 
 impl OneOfTwelve {
-    /// These peers have pollers, of which so many wait.
+    /// These peers have pollers, of which this many wait.
     fn with(pollers: &[(u128, u32)]) -> Self {
-        let peer = |id| Peer { id: Uuid::from_u128(id), takes_riders: true, is_silent: false };
+        let peer = |id| Peer { id: Uuid::from_u128(id), takes_piggybacked: true, is_silent: false };
         let mut node = Self { stealing: WorkStealing::default(), peers: ALL.map(peer).into() };
         pollers.iter().for_each(|(peer, waiting)| node.hear(*peer, *waiting));
         node
@@ -219,7 +219,7 @@ fn all_nodes_hear_of_a_first_poll_and_of_what_a_rate_limit_counts() {
 #[test]
 fn an_older_node_hears_at_once_of_each_change_of_the_tasks() {
     let mut node = OneOfTwelve::with(&[(1, 1)]);
-    node.peers[4].takes_riders = false;
+    node.peers[4].takes_piggybacked = false;
     assert_eq!(node.calls_for_a_task(NOW), [1, 5, 5]);
     assert!(node.calls(Supply { waiting: 1, ..Supply::default() }, NOW).is_empty());
 }

@@ -30,7 +30,7 @@ use crate::machine::{
     token,
 };
 use crate::tests::random::Player;
-use crate::tests::why::{around, queue, shown};
+use crate::tests::why::{context, queue, shown};
 use crate::tests::words::{self, Words};
 use crate::tests::world::{Outcome, START, World};
 use crate::values::rejection::Rejection;
@@ -109,9 +109,9 @@ impl Script {
         let now = self.world.now.time;
         let state = self.world.state.as_ref().ok_or("nothing was started")?;
         let activity = Standalone::of(state, now);
-        let mut around = around(words, now);
-        around.queues = [(activity.queue_name(), queue(words, now))].into();
-        Ok(shown(&explain::standalone(&activity, &around)))
+        let mut context = context(words, now);
+        context.queues = [(activity.queue_name(), queue(words, now))].into();
+        Ok(shown(&explain::standalone(&activity, &context)))
     }
 
     fn start(&mut self, words: &mut Words) -> Result<String, String> {

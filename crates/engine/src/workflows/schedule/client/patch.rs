@@ -9,10 +9,10 @@ use proto::temporal::api::workflowservice::v1::PatchScheduleRequest;
 use super::update::take_request;
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
-use crate::workflows::schedule::advance;
-use crate::workflows::schedule::record::{Backfill, ChangeKind, Paused};
+use crate::workflows::schedule::record::{Backfill, Cause, ChangeKind, Paused, Start};
 use crate::workflows::schedule::state::BUFFER_MAX;
 use crate::workflows::schedule::step::Step;
+use crate::workflows::schedule::{advance, due_times};
 
 pub(in crate::workflows::schedule) fn patch(
     step: &mut Step<'_>,
@@ -22,7 +22,7 @@ pub(in crate::workflows::schedule) fn patch(
         return Ok(());
     }
     // Times that were due before the patch are processed without it.
-    advance::process_times(step);
+    due_times::process(step);
     advance::process_buffer(step);
     apply(step, request.patch.unwrap_or_default());
     advance::advance(step);
@@ -51,7 +51,6 @@ fn free_second(step: &Step<'_>, time: Timestamp) -> Timestamp {
 }
 
 pub(super) fn apply(step: &mut Step<'_>, patch: SchedulePatch) {
-    let mut overrun = 0;
     if let Some(trigger) = patch.trigger_immediately {
         let time = trigger.scheduled_time.as_ref();
         let time = time.map_or(step.time(), Timestamp::from_proto);
@@ -59,15 +58,10 @@ pub(super) fn apply(step: &mut Step<'_>, patch: SchedulePatch) {
             Overlap::AllowAll => free_second(step, time),
             _ => time,
         };
-        if !advance::buffer(step, time, time, trigger.overlap_policy, true) {
-            overrun += 1;
-        }
+        due_times::buffer(step, &[Start::due(time, time).by_hand(trigger.overlap_policy)]);
     }
+    let mut overrun = Vec::new();
     for given in patch.backfill_request {
-        if step.state.core.backfills.len() >= BUFFER_MAX {
-            overrun += 1;
-            continue;
-        }
         let time = |wire: Option<&proto::Timestamp>| wire.map_or(0, |t| Timestamp::from_proto(t).0);
         let backfill = Backfill {
             number: step.next_number(),
@@ -76,14 +70,14 @@ pub(super) fn apply(step: &mut Step<'_>, patch: SchedulePatch) {
             until: time(given.end_time.as_ref()),
             overlap_policy: given.overlap_policy,
         };
-        // An empty range needs no backfill.
-        if backfill.after < backfill.until {
+        if step.state.core.backfills.len() >= BUFFER_MAX {
+            let first = Timestamp(time(given.start_time.as_ref()));
+            overrun.push(Start::due(first, first).by_hand(given.overlap_policy));
+        } else if backfill.after < backfill.until {
             step.change(ChangeKind::Backfill(backfill));
         }
     }
-    if overrun > 0 {
-        step.change(ChangeKind::Overrun(overrun));
-    }
+    due_times::pass_over(step, &overrun, Cause::BufferFull);
     for (paused, notes) in [(true, patch.pause), (false, patch.unpause)] {
         if !notes.is_empty() {
             step.change(ChangeKind::Paused(Paused { paused, notes }));

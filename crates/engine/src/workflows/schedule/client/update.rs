@@ -4,9 +4,9 @@ use proto::temporal::api::workflowservice::v1::UpdateScheduleRequest;
 
 use crate::machine::ExecutionState;
 use crate::values::rejection::Rejection;
-use crate::workflows::schedule::advance;
 use crate::workflows::schedule::record::{ChangeKind, Updated};
 use crate::workflows::schedule::step::Step;
+use crate::workflows::schedule::{advance, due_times};
 
 pub(in crate::workflows::schedule) fn update(
     step: &mut Step<'_>,
@@ -34,7 +34,7 @@ pub(in crate::workflows::schedule) fn update(
         return Ok(());
     }
     // Times that were due before the update are processed with the old spec.
-    advance::process_times(step);
+    due_times::process_all(step);
     advance::process_buffer(step);
     let old_spec = step.state.schedule().and_then(|schedule| schedule.spec.clone());
     step.change(ChangeKind::Updated(Box::new(Updated {

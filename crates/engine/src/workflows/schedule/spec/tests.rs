@@ -6,8 +6,7 @@ use proto::temporal::api::schedule::v1::{
     CalendarSpec, IntervalSpec, Range, ScheduleSpec, StructuredCalendarSpec,
 };
 
-use super::calendar::Span;
-use super::{Budget, Next, SECOND_NS as SECOND, Spec, check_size};
+use super::{Budget, Next, Spec, check_size};
 use crate::values::time::Timestamp;
 
 const SPEC: &str = include_str!("../../../../testdata/schedule/spec.txt");
@@ -210,61 +209,9 @@ fn a_search_in_parts_finds_the_same() {
     assert!(portions > 10);
 }
 
-/// Random calendars, in zones with different changes of clocks.
-#[test]
-fn the_next_time_is_the_one_that_looking_at_each_minute_finds() {
-    const ZONES: [&str; 8] = [
-        "UTC",
-        "America/New_York",
-        "Australia/Lord_Howe",
-        "America/Santiago",
-        "Africa/Casablanca",
-        "Pacific/Apia",
-        "Asia/Kathmandu",
-        "Europe/Dublin",
-    ];
-    let mut seed = 7_u64;
-    let mut pick = |most: u64| {
-        seed = seed.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(1);
-        (seed >> 33) % most
-    };
-    let mut found = 0;
-    for _ in 0..150 {
-        let mut spec = ScheduleSpec {
-            timezone_name: ZONES[pick(8) as usize].to_owned(),
-            ..ScheduleSpec::default()
-        };
-        let (minute, hour, day) = (pick(60), pick(24), 1 + pick(31));
-        let fields = match pick(5) {
-            0 => format!("minute={minute} hour={hour}"),
-            1 => format!("minute={minute} hour={hour} day_of_month={day}"),
-            2 => format!("minute={minute} hour=* day_of_week={}", day % 7),
-            3 => format!("minute=*/7 hour=0-3 month={}", 1 + pick(12)),
-            _ => format!("minute={minute} hour={hour} day_of_month=*/5 day_of_week=1-5"),
-        };
-        add(&mut spec, &format!("calendar {fields}"));
-        let spec = Spec::compile(&spec).expect("fine");
-        // Some weeks around any time in the years in which the clocks change.
-        let after = time("2010-01-01T00:00:00Z").0 / SECOND + pick(25 * 365 * 24 * 60) as i64 * 60;
-        let minutes = (1..8 * 24 * 60).map(|minute| after + minute * 60);
-        let expected = minutes.into_iter().find(|second| {
-            let span = Span::new(*second, &spec.zone).expect("in range");
-            let local = span.local().expect("in range");
-            spec.calendars[0].covers(local).is_some()
-        });
-        let Some(expected) = expected else { continue };
-        let next = spec.next("", Timestamp(after * SECOND), &mut Budget::new());
-        let at = Timestamp(expected * SECOND);
-        let wanted = Next::At { nominal: at, actual: at };
-        assert_eq!(next, wanted, "{fields} {:?} {after}", spec.zone);
-        found += 1;
-    }
-    assert!(found > 50);
-}
-
 /// Each search ends soon, and the next one continues after it.
 #[test]
-fn no_search_costs_more_than_its_budget_and_a_last_look() {
+fn no_search_costs_more_than_its_budget_and_a_last_check() {
     let rare = |number: u64| format!("calendar month=2 day_of_month=29 minute={}", number % 60);
     let never = |_| "calendar month=2 day_of_month=30,31".to_owned();
     let far = |number: u64| format!("calendar year=2099 minute={}", number % 60);

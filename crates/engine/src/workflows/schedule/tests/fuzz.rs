@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use proto::steadfast::api::v1::{RecurringAction, RunOutcome};
 use proto::temporal::api::enums::v1::{
     ScheduleOverlapPolicy as Overlap, WorkflowExecutionStatus as Status,
 };
@@ -10,9 +11,10 @@ use proto::temporal::api::schedule::v1::{
     BackfillRequest, Schedule, SchedulePatch, ScheduleState, TriggerImmediatelyRequest,
 };
 
-use super::world::{NOON, SECOND, World, every};
+use super::world::{NOON, SECOND, World, catch_up_once, every};
 use crate::machine::{ActionClosed, ExecutionState};
 use crate::tests::random::Random;
+use crate::values::recurring::RUNS_MAX;
 use crate::values::time::Timestamp;
 use crate::workflows::schedule::Input;
 use crate::workflows::schedule::record::ChangeKind;
@@ -110,6 +112,9 @@ fn life(seed: u64, clients: Clients) {
         schedule.state = None;
         schedule.policies.as_mut().expect("there").pause_on_failure = false;
     }
+    if seed % 4 == 1 {
+        catch_up_once(&mut schedule);
+    }
     let mut world = World::new(schedule.clone());
     let mut told: Vec<ActionClosed> = Vec::new();
     for _ in 0..60 {
@@ -127,6 +132,12 @@ fn life(seed: u64, clients: Clients) {
             }
             13 => world.set_clock(number(&mut random, 3600)),
             _ if clients == Clients::None => world.pass(1),
+            10 if random.below(3) == 0 => {
+                let actions =
+                    [RecurringAction::Run, RecurringAction::Pause, RecurringAction::Resume];
+                let is_taken = world.change(actions[random.below(3)]).is_ok();
+                assert!(is_taken || world.state().in_the_way().is_some(), "seed {seed}");
+            }
             10 => {
                 let patch = draw_patch(&mut random, world.time());
                 world.patch(patch);
@@ -134,6 +145,8 @@ fn life(seed: u64, clients: Clients) {
             _ => world.update(draw_schedule(&mut random), None),
         }
         counts_add_up(&world, seed);
+        runs_add_up(&world, seed);
+        health_follows_from_the_ends(&world, seed);
     }
     world.input(Input::Deadline).expect("taken");
     world.pass(0);
@@ -193,11 +206,55 @@ fn counts_add_up(world: &World, seed: u64) {
     assert!(core.action_count <= started, "seed {seed}");
 }
 
+/// Until the oldest runs are forgotten, they stand for each start that was due.
+fn runs_add_up(world: &World, seed: u64) {
+    let runs = world.runs();
+    let due: i64 = world.changes.iter().map(due).sum();
+    // A refused start may have made room after older runs were forgotten.
+    let is_refused = |change: &&ChangeKind| matches!(change, ChangeKind::Refused(_));
+    if runs.len() + world.changes.iter().filter(is_refused).count() < RUNS_MAX {
+        let shown: u64 = runs.iter().map(|(_, _, count)| count).sum();
+        assert_eq!(shown.cast_signed(), due, "seed {seed}");
+    }
+    let core = &world.state().core;
+    for running in core.running.iter().filter(|it| it.number > core.history.forgotten_to) {
+        let outcome = core.history.get(running.number).map(|run| run.outcome());
+        assert_eq!(outcome, Some(RunOutcome::Open), "seed {seed}");
+    }
+}
+
+/// Each end counts once, and only a success or a person's pause ends a failure.
+fn health_follows_from_the_ends(world: &World, seed: u64) {
+    let history = &world.state().core.history;
+    let (mut ended, mut failures) = (BTreeSet::new(), 0);
+    for change in &world.changes {
+        match change {
+            ChangeKind::Closed(closed) => {
+                let is_first = ended.insert(closed.number);
+                assert!(is_first || closed.number <= history.forgotten_to, "seed {seed}");
+                match closed.status() {
+                    Status::Completed => failures = 0,
+                    Status::Failed | Status::TimedOut => failures += 1,
+                    _ => {}
+                }
+            }
+            ChangeKind::Paused(it) if it.paused && !it.notes.contains("workflow") => failures = 0,
+            _ => {}
+        }
+    }
+    let health = &history.health;
+    assert_eq!(
+        (health.failure_count, health.failure.is_some()),
+        (failures, failures > 0),
+        "seed {seed}"
+    );
+}
+
 /// How many starts a change adds.
 fn due(change: &ChangeKind) -> i64 {
     match change {
         ChangeKind::Buffered(_) => 1,
-        ChangeKind::Missed(count) | ChangeKind::Overrun(count) => count.cast_signed(),
+        ChangeKind::PassedOver(passed) if passed.first.number == 0 => passed.count.cast_signed(),
         _ => 0,
     }
 }

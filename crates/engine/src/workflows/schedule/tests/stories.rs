@@ -489,7 +489,7 @@ fn backfills_that_find_nothing_go_on_in_small_steps() {
         world.pass(1);
         let after = searched(&world);
         assert!(after > before, "it gets on");
-        assert!(after - before < 40_000, "each second takes a look or more");
+        assert!(after - before < 40_000, "each second takes a check or more");
         before = after;
     }
     world.input(Input::Delete).expect("it listens");

@@ -3,6 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use proto::steadfast::api::v1::{
+    ChangeRecurringWorkRequest, RecurringAction, RecurringWork, RunOutcome,
+};
 use proto::temporal::api::common::v1::WorkflowType;
 use proto::temporal::api::enums::v1::{
     ScheduleOverlapPolicy as Overlap, WorkflowExecutionStatus as Status, WorkflowIdReusePolicy,
@@ -19,9 +22,10 @@ use proto::temporal::api::workflowservice::v1::{
 use uuid::Uuid;
 
 use crate::machine::{
-    ActionClosed, Effect, Envelope, ExecutionState, Message, MessageAnswer, StartScheduled,
-    StopAction,
+    ActionClosed, AddressedMessage, Effect, ExecutionState, IndexRow, Message, MessageAnswer,
+    StartScheduled, StopAction,
 };
+use crate::search::search_attributes::value::Value;
 use crate::tests::world::{self, Outcome, Tested};
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
@@ -42,7 +46,7 @@ pub(super) struct World {
     /// All changes so far.
     pub(super) changes: Vec<ChangeKind>,
     /// Messages that are not delivered yet.
-    pub(super) sent: VecDeque<Envelope>,
+    pub(super) sent: VecDeque<AddressedMessage>,
     pub(super) running: BTreeMap<String, Workflow>,
     /// Workflow ids that were used.
     used: BTreeSet<String>,
@@ -98,6 +102,14 @@ pub(super) fn every(seconds: i64, policy: Overlap) -> Schedule {
         }),
         state: None,
     }
+}
+
+/// Adds the option `catch-up=once`.
+pub(super) fn catch_up_once(schedule: &mut Schedule) {
+    let spec = schedule.spec.as_mut().expect("a spec");
+    let seconds = spec.interval.remove(0).interval.expect("an interval").seconds;
+    spec.cron_string = vec![format!("@every {seconds}s # steadfast: catch-up=once")];
+    schedule::spec::canonicalize(spec).expect("valid");
 }
 
 impl World {
@@ -251,7 +263,7 @@ impl World {
     }
 
     /// Delivers a message to its workflow.
-    pub(super) fn take(&mut self, sent: Envelope) -> MessageAnswer {
+    pub(super) fn take(&mut self, sent: AddressedMessage) -> MessageAnswer {
         match sent.message {
             Message::StartScheduled(action) => self.start(&sent.id, *action),
             Message::StopAction(given) => self.stop(&sent.id, &given),
@@ -303,6 +315,8 @@ impl World {
             status: status as i32,
             result: (status == Status::Completed).then(Default::default),
             failure: failed.then_some(failure),
+            end_time: Some(self.time()),
+            ..ActionClosed::default()
         }
     }
 
@@ -317,6 +331,43 @@ impl World {
 
     pub(super) fn describe(&self) -> DescribeScheduleResponse {
         schedule::describe(self.state(), self.schedule.now.time).expect("it lives")
+    }
+
+    pub(super) fn change(&mut self, action: RecurringAction) -> Result<(), Rejection> {
+        let request = ChangeRecurringWorkRequest {
+            action: action.into(),
+            request_id: format!("change-{}", self.changes.len()),
+            ..ChangeRecurringWorkRequest::default()
+        };
+        // The repeat must do nothing.
+        for _ in 0..2 {
+            self.input(Input::Change(Box::new(request.clone())))?;
+        }
+        self.deliver();
+        Ok(())
+    }
+
+    pub(super) fn row(&self) -> IndexRow {
+        self.state().row(world::TestEnv::default().env().namespace)
+    }
+
+    /// Also checks that a list, and the search for problems, agree with the description.
+    pub(super) fn work(&self) -> RecurringWork {
+        let (now, row) = (Timestamp(self.wall()), self.row());
+        let work = schedule::recurring_work(self.state(), now).expect("it lives");
+        let listed = schedule::listed_work("s", &row.memo, now);
+        assert_eq!((listed.state, &listed.health), (work.state, &work.health));
+        let attention = row.attributes.iter().find(|(name, _)| name == schedule::ATTENTION_TIME);
+        let Some((_, Value::Datetime(attention))) = attention else { panic!("{row:?}") };
+        assert_eq!(*attention <= now.0, work.state().is_problem());
+        work
+    }
+
+    /// The oldest first: the due time in seconds after noon, the outcome, and for how many due times it stands.
+    pub(super) fn runs(&self) -> Vec<(i64, RunOutcome, u64)> {
+        let runs = self.work().runs.into_iter().rev();
+        runs.map(|it| (it.due_time.unwrap().seconds - NOON / SECOND, it.outcome(), it.count.max(1)))
+            .collect()
     }
 
     /// Actions; skipped, dropped, missed and buffered starts.
@@ -337,7 +388,7 @@ impl World {
     }
 }
 
-fn messages(effects: Vec<Effect>) -> impl Iterator<Item = Envelope> {
+fn messages(effects: Vec<Effect>) -> impl Iterator<Item = AddressedMessage> {
     effects.into_iter().map(|effect| match effect {
         Effect::Send(message) => message,
         other => panic!("a schedule has no use for {other:?}"),

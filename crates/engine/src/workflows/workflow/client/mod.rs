@@ -1,6 +1,7 @@
 //! What clients ask of a workflow: one file per verb, named as in the API.
 
 mod activity_selection;
+pub(crate) mod change_cron;
 pub(crate) mod delete;
 pub(crate) mod pause_activity;
 pub(crate) mod pause_workflow;

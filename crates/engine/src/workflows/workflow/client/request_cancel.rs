@@ -3,13 +3,14 @@
 
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::history::v1::WorkflowExecutionCancelRequestedEventAttributes;
+use sdk_failures::small::Fault;
 
 use super::terminate::check_chain;
 use crate::machine::Reply;
 use crate::values::ids::EventId;
 use crate::values::rejection::Rejection;
 use crate::workflows::workflow::input::RequestCancel;
-use crate::workflows::workflow::state::FirstTask;
+use crate::workflows::workflow::state::{FirstTask, State, TaskFailures};
 use crate::workflows::workflow::step::{Extras, Step};
 
 pub(crate) fn request_cancel(
@@ -39,9 +40,21 @@ pub(crate) fn record(
         },
         Extras { links: request.links, ..Extras::default() },
     );
+    if is_held_at_history_limit(step.state) {
+        step.state.volatile.failures = TaskFailures::default();
+        step.offer_workflow_task_again();
+    }
     if matches!(step.state.core.first_task, FirstTask::Delayed(_)) {
         step.schedule_workflow_task();
     } else {
         step.ensure_workflow_task();
     }
+}
+
+/// The small SDK fails the tasks of such a run until it is canceled. Its clean-up need not wait for
+/// the pause after these failures.
+fn is_held_at_history_limit(state: &State) -> bool {
+    let problem = state.core.workflow_task_problem.as_ref();
+    let failure = problem.and_then(|problem| problem.failure.as_deref());
+    failure.and_then(Fault::read) == Some(Fault::HistoryLimit)
 }

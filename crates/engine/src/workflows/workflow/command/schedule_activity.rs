@@ -27,7 +27,7 @@ pub(super) fn carry_out(
     };
     let eager = a.request_eager_execution;
     check_blob(step, cause, size(a.input.as_ref()), "ScheduleActivityTaskCommandAttributes.Input")?;
-    let event = scheduled(step, context, a).map_err(|message| BadCommand::new(cause, message))?;
+    let event = scheduled(step, context, a)?;
     let limit = step.env.limits.pending_activities_max;
     let pending = step.state.activities.len();
     if pending >= limit {
@@ -62,27 +62,31 @@ fn scheduled(
     step: &Step<'_>,
     context: &Context,
     a: ScheduleActivityTaskCommandAttributes,
-) -> Result<ActivityTaskScheduledEventAttributes, String> {
+) -> Result<ActivityTaskScheduledEventAttributes, BadCommand> {
+    let bad = |message: String| BadCommand::new(Cause::BadScheduleActivityAttributes, message);
     let limit = step.env.limits.id_length_max;
     let activity_type = a.activity_type.as_ref().map_or("", |t| &t.name);
     let queue = a.task_queue.as_ref().map_or("", |queue| &queue.name);
     if queue.is_empty() {
-        return Err("missing task queue name".to_owned());
+        return Err(bad("missing task queue name".to_owned()));
     }
     if queue.len() > limit {
-        return Err("taskQueue length exceeds limit".to_owned());
+        return Err(bad("taskQueue length exceeds limit".to_owned()));
     }
     for (field, value) in [("activityId", a.activity_id.as_str()), ("activityType", activity_type)]
     {
         if value.is_empty() {
-            return Err(format!("{field} is not set"));
+            return Err(bad(format!("{field} is not set")));
         }
         if value.len() > limit {
             let length = value.len();
-            return Err(format!("{field} exceeds length limit. Length={length} Limit={limit}"));
+            return Err(bad(format!(
+                "{field} exceeds length limit. Length={length} Limit={limit}"
+            )));
         }
     }
-    check_priority(a.priority.as_ref()).map_err(|error| format!("invalid priorities: {error}"))?;
+    check_priority(a.priority.as_ref())
+        .map_err(|error| bad(format!("invalid priorities: {error}")))?;
     let asked = ActivityTimeouts::from_wire(
         a.schedule_to_close_timeout.as_ref(),
         a.schedule_to_start_timeout.as_ref(),
@@ -93,9 +97,9 @@ fn scheduled(
         .and_then(|t| {
             normalise(t, step.state.core.start.run_timeout, &a.activity_id, activity_type)
         })
-        .map_err(|error| error.to_string())?;
+        .map_err(|error| bad(error.to_string()))?;
     let retry_policy = match &a.retry_policy {
-        Some(policy) => retry::completed(policy).map_err(|error| error.to_string())?,
+        Some(policy) => retry::completed(policy).map_err(|error| bad(error.to_string()))?,
         None => retry::default_policy(),
     };
     Ok(ActivityTaskScheduledEventAttributes {

@@ -13,28 +13,32 @@ use crate::workflows::nexus::asking::{HEADER_MAX, NAME_MAX, RESERVED_HEADERS};
 use crate::workflows::workflow::nexus;
 use crate::workflows::workflow::step::{Extras, Step};
 
+const CAUSE: Cause = Cause::BadScheduleNexusOperationAttributes;
+
+fn bad(message: impl Into<String>) -> BadCommand {
+    BadCommand::new(CAUSE, message)
+}
+
 pub(super) fn carry_out(
     step: &mut Step<'_>,
     context: &mut Context,
     attributes: Option<ScheduleNexusOperationCommandAttributes>,
     extras: Extras,
 ) -> Result<(), BadCommand> {
-    let cause = Cause::BadScheduleNexusOperationAttributes;
-    let bad = |message: String| BadCommand::new(cause, message);
     let Some(a) = attributes else {
-        return Err(bad("empty ScheduleNexusOperationCommandAttributes".into()));
+        return Err(bad("empty ScheduleNexusOperationCommandAttributes"));
     };
     let Some(endpoint_id) = context.nexus_endpoints.get(&a.endpoint).cloned() else {
         return Err(bad(format!("endpoint {:?} not found", a.endpoint)));
     };
-    check_fields(&a).map_err(bad)?;
+    check_fields(&a)?;
     if a.input.as_ref().map_or(0, Message::encoded_len) > step.env.limits.blob_size_error {
         return Err(BadCommand::ending_workflow(
-            cause,
+            CAUSE,
             "ScheduleNexusOperationCommandAttributes.Input exceeds size limit",
         ));
     }
-    let nexus_header = header(&a.nexus_header).map_err(bad)?;
+    let nexus_header = header(&a.nexus_header)?;
     let limit = step.env.limits.pending_nexus_operations_max;
     if step.state.nexus_operations.len() >= limit {
         return Err(BadCommand::new(
@@ -66,12 +70,12 @@ pub(super) fn carry_out(
     Ok(())
 }
 
-fn check_fields(a: &ScheduleNexusOperationCommandAttributes) -> Result<(), String> {
+fn check_fields(a: &ScheduleNexusOperationCommandAttributes) -> Result<(), BadCommand> {
     let field = |name: &str| format!("ScheduleNexusOperationCommandAttributes.{name}");
     for (name, text) in [("Service", &a.service), ("Operation", &a.operation)] {
         if text.len() > NAME_MAX {
             let field = field(name);
-            return Err(format!("{field} exceeds length limit of {NAME_MAX}"));
+            return Err(bad(format!("{field} exceeds length limit of {NAME_MAX}")));
         }
     }
     for (name, span) in [
@@ -80,27 +84,27 @@ fn check_fields(a: &ScheduleNexusOperationCommandAttributes) -> Result<(), Strin
         ("StartToCloseTimeout", &a.start_to_close_timeout),
     ] {
         if is_negative(span.as_ref()) {
-            return Err(format!("{} is invalid: negative duration", field(name)));
+            return Err(bad(format!("{} is invalid: negative duration", field(name))));
         }
     }
     Ok(())
 }
 
 /// The headers with their names in lower case.
-fn header(given: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>, String> {
+fn header(given: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>, BadCommand> {
     let field = "ScheduleNexusOperationCommandAttributes.NexusHeader";
     let mut header = BTreeMap::new();
     let mut size = 0;
     for (name, value) in given {
         let lower = name.to_lowercase();
         if RESERVED_HEADERS.contains(&lower.as_str()) {
-            return Err(format!("{field} contains a disallowed header key: {name:?}"));
+            return Err(bad(format!("{field} contains a disallowed header key: {name:?}")));
         }
         size += lower.len() + value.len();
         header.insert(lower, value.clone());
     }
     if size > HEADER_MAX {
-        return Err(format!("{field} exceeds size limit"));
+        return Err(bad(format!("{field} exceeds size limit")));
     }
     Ok(header)
 }

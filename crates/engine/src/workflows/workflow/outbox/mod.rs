@@ -19,16 +19,17 @@ use super::state::State;
 use super::state::job::RequestedJob;
 use super::state::outbox::OutboxEntry;
 use super::state::versioning::inherited;
-use crate::machine::failure::SERVER_IDENTITY;
+use crate::machine::failure::{SERVER_IDENTITY, server_failure};
 use crate::machine::{
-    ActionClosed, ChildAwaits, ChildClosed, Envelope, JobRequest, Kind, Message,
+    ActionClosed, AddressedMessage, ChildAwaits, ChildClosed, JobRequest, Kind, Message,
     RequestCancelExternal, Sender, SignalExternal, StartChild, ToChild,
 };
 use crate::values::ids::EventId;
+use crate::values::time::Timestamp;
 use crate::workflows::nexus::callback::message_to;
 
 /// A queued message in full. `None` when its subject no longer exists.
-pub(crate) fn message(state: &State, seq: u64, entry: &OutboxEntry) -> Option<Envelope> {
+pub(crate) fn message(state: &State, seq: u64, entry: &OutboxEntry) -> Option<AddressedMessage> {
     match entry {
         OutboxEntry::StartChild(id) => start_child(state, seq, *id),
         OutboxEntry::ParentReady(child) => {
@@ -77,7 +78,7 @@ fn command(
     id: EventId,
     (to, child_workflow_only): (&Option<WorkflowExecution>, bool),
     message: impl FnOnce(Sender) -> Message,
-) -> Option<Envelope> {
+) -> Option<AddressedMessage> {
     let to = to.as_ref()?;
     let run_id = Uuid::parse_str(&to.run_id).ok();
     let to_child = child_workflow_only.then(|| to_child(state, run_id));
@@ -86,7 +87,7 @@ fn command(
     Some(send(state, seq, &to.workflow_id, run_id, message))
 }
 
-fn start_child(state: &State, seq: u64, id: EventId) -> Option<Envelope> {
+fn start_child(state: &State, seq: u64, id: EventId) -> Option<AddressedMessage> {
     let child = state.children.get(&id)?;
     let a = &child.initiated;
     let request = StartWorkflowExecutionRequest {
@@ -126,7 +127,7 @@ fn start_child(state: &State, seq: u64, id: EventId) -> Option<Envelope> {
     Some(send(state, seq, &a.workflow_id, None, message))
 }
 
-fn signal(state: &State, seq: u64, id: EventId) -> Option<Envelope> {
+fn signal(state: &State, seq: u64, id: EventId) -> Option<AddressedMessage> {
     let pending = state.external_signals.get(&id)?;
     let a = &pending.initiated;
     let signal = SignalWorkflowExecutionRequest {
@@ -153,7 +154,7 @@ fn signal(state: &State, seq: u64, id: EventId) -> Option<Envelope> {
     })
 }
 
-fn request_cancel(state: &State, seq: u64, id: EventId) -> Option<Envelope> {
+fn request_cancel(state: &State, seq: u64, id: EventId) -> Option<AddressedMessage> {
     let a = &state.external_cancels.get(&id)?.initiated;
     let to = (&a.workflow_execution, a.child_workflow_only);
     command(state, seq, id, to, |from| {
@@ -161,7 +162,7 @@ fn request_cancel(state: &State, seq: u64, id: EventId) -> Option<Envelope> {
     })
 }
 
-fn parent_closed(state: &State, seq: u64, id: EventId) -> Option<Envelope> {
+fn parent_closed(state: &State, seq: u64, id: EventId) -> Option<AddressedMessage> {
     let child = state.children.get(&id)?;
     let to_child = to_child(state, child.started.map(|(run_id, _)| run_id));
     let from = sender(state, id, Some(to_child));
@@ -173,7 +174,7 @@ fn parent_closed(state: &State, seq: u64, id: EventId) -> Option<Envelope> {
 }
 
 /// Goes to the parent's current run: only that one can be open and wait for the child.
-fn child_closed(state: &State, seq: u64) -> Option<Envelope> {
+fn child_closed(state: &State, seq: u64) -> Option<AddressedMessage> {
     let message = Message::ChildClosed(Box::new(how_it_closed(state)?));
     to_parent(state, seq, false, message)
 }
@@ -197,15 +198,21 @@ pub(crate) fn how_it_closed(state: &State) -> Option<ChildClosed> {
 }
 
 /// Tells the schedule how the chain ended.
-fn action_closed(state: &State, seq: u64) -> Option<Envelope> {
+fn action_closed(state: &State, seq: u64) -> Option<AddressedMessage> {
     let watcher = state.core.start.watcher.as_ref()?;
     let close = state.core.close.as_deref()?;
     let (result, failure) = match &close.attributes {
         Some(A::WorkflowExecutionCompletedEventAttributes(a)) => (a.result.clone(), None),
         Some(A::WorkflowExecutionFailedEventAttributes(a)) => (None, a.failure.clone()),
+        // It has broken a limit. The server also terminates a run that a client deletes, or replaces with the one in the details.
+        Some(A::WorkflowExecutionTerminatedEventAttributes(a))
+            if a.identity == SERVER_IDENTITY && a.details.is_none() && !state.core.deleting =>
+        {
+            (None, Some(server_failure(&a.reason, true)))
+        }
         _ => (None, None),
     };
-    Some(Envelope {
+    Some(AddressedMessage {
         seq,
         namespace_id: state.namespace_id,
         kind: Kind::Schedule,
@@ -217,11 +224,14 @@ fn action_closed(state: &State, seq: u64) -> Option<Envelope> {
             status: state.core.status as i32,
             result,
             failure,
+            end_time: close.event_time.map(|time| Timestamp::from_proto(&time).0),
+            attempts: state.core.start.attributes.attempt.unsigned_abs(),
+            ..ActionClosed::default()
         })),
     })
 }
 
-fn child_awaits(state: &State, seq: u64) -> Option<Envelope> {
+fn child_awaits(state: &State, seq: u64) -> Option<AddressedMessage> {
     let start = &state.core.start.attributes;
     let message = Message::ChildAwaits(ChildAwaits {
         initiated_event_id: start.parent_initiated_event_id,
@@ -234,7 +244,7 @@ fn child_awaits(state: &State, seq: u64) -> Option<Envelope> {
 }
 
 /// The message that adds a job, or withdraws it.
-fn job_request(state: &State, seq: u64, job: &RequestedJob, withdraws: bool) -> Envelope {
+fn job_request(state: &State, seq: u64, job: &RequestedJob, withdraws: bool) -> AddressedMessage {
     let activity = state.activities.get(&job.scheduled_event_id).filter(|_| !withdraws);
     let request = JobRequest {
         requester: Requester {
@@ -247,23 +257,28 @@ fn job_request(state: &State, seq: u64, job: &RequestedJob, withdraws: bool) -> 
         withdraws,
         name: activity.map(|activity| activity.type_name().to_owned()).unwrap_or_default(),
         input: activity.and_then(|activity| activity.scheduled.input.clone()),
-        notes: Vec::new(),
+        ..JobRequest::default()
     };
     request.into_envelope(seq, state.namespace_id)
 }
 
-fn callback(state: &State, seq: u64, index: u64) -> Option<Envelope> {
+fn callback(state: &State, seq: u64, index: u64) -> Option<AddressedMessage> {
     let callback = state.callbacks.get(&index)?;
     message_to(callback.nexus()?, seq, completion(state, callback)?)
 }
 
 /// A message to the parent: to the run that asked for this child if `same_run`, else to its current run.
-fn to_parent(state: &State, seq: u64, same_run: bool, message: Message) -> Option<Envelope> {
+fn to_parent(
+    state: &State,
+    seq: u64,
+    same_run: bool,
+    message: Message,
+) -> Option<AddressedMessage> {
     let start = &state.core.start.attributes;
     let parent = start.parent_workflow_execution.as_ref()?;
     let run_id = Uuid::parse_str(&parent.run_id).ok().filter(|_| same_run);
     let namespace_id = Uuid::parse_str(&start.parent_workflow_namespace_id);
-    Some(Envelope {
+    Some(AddressedMessage {
         namespace_id: namespace_id.unwrap_or(state.namespace_id),
         ..send(state, seq, &parent.workflow_id, run_id, message)
     })
@@ -276,8 +291,8 @@ fn send(
     workflow_id: &str,
     run_id: Option<Uuid>,
     message: Message,
-) -> Envelope {
-    Envelope {
+) -> AddressedMessage {
+    AddressedMessage {
         seq,
         namespace_id: state.namespace_id,
         kind: Kind::Workflow,

@@ -80,6 +80,7 @@ impl Snapshot {
                 taken_updates: start.taken_updates.clone(),
                 earlier_starts: start.earlier_starts.clone(),
                 cron_start: start.cron_start.clone(),
+                cron: state.core.cron.as_deref().cloned().map(Box::new),
             }),
             first_event: Some(HistoryEvent {
                 event_time: Some(start.original_time.to_proto()),
@@ -248,6 +249,7 @@ impl CoreFields {
             search_attributes: Some(SearchAttributes::clone(&core.search_attributes)),
             cancel_requested: core.cancel_requested,
             signal_count: core.signal_count,
+            warnings: core.warnings.as_deref().cloned(),
             buffered_size: core.buffered_size as u64,
             buffered_signals: core.buffered_signals,
             first_task_delayed: match core.first_task {
@@ -310,6 +312,7 @@ impl CoreFields {
         core.search_attributes = Arc::new(self.search_attributes.unwrap_or_default());
         core.cancel_requested = self.cancel_requested;
         core.signal_count = self.signal_count;
+        core.warnings = self.warnings.map(Arc::new);
         core.buffered_signals = self.buffered_signals;
         core.buffered_size = usize::try_from(self.buffered_size).ok()?;
         core.first_task = match (self.first_task_delayed, self.first_task_awaits_parent) {

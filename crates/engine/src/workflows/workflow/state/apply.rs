@@ -89,6 +89,7 @@ impl State {
                     activity.cancel_requested_event_id = event.event_id;
                 });
             }
+            A::MarkerRecordedEventAttributes(a) => self.note_warning(event.event_id, a),
             A::TimerStartedEventAttributes(a) => {
                 let fires_at = event_time(event).after(duration(a.start_to_fire_timeout.as_ref()));
                 let timer = UserTimer::new(&a.timer_id, event.event_id, Some(fires_at));

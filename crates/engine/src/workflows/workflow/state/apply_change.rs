@@ -141,6 +141,12 @@ impl State {
             ChangeKind::JobRequested(id) => self.job_requested(*id),
             ChangeKind::JobWithdrawn(id) => self.job_withdrawn(*id),
             ChangeKind::JobForgotten(id) => self.job_forgotten(*id),
+            ChangeKind::CronStatus(status) => {
+                Arc::make_mut(self.core.cron.get_or_insert_default()).status = (**status).clone();
+            }
+            ChangeKind::RunDeadlineMoved(to) => {
+                self.core.run_deadline = (*to > 0).then_some(Timestamp(*to));
+            }
             ChangeKind::ActivityPaused(paused) => self.activity_paused(paused, at),
             ChangeKind::ActivityUnpaused(unpaused) => self.activity_unpaused(unpaused),
             ChangeKind::ActivityReset(reset) => self.activity_reset(reset),

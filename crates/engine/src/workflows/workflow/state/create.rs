@@ -71,6 +71,7 @@ impl State {
             search_attributes: Arc::new(attributes.search_attributes.clone().unwrap_or_default()),
             cancel_requested: false,
             signal_count: 0,
+            warnings: None,
             buffered_size: 0,
             buffered_signals: 0,
             first_task,
@@ -94,6 +95,7 @@ impl State {
                     .as_ref()
                     .map_or_else(Vec::new, |p| p.points.clone()),
             ),
+            cron: created.cron.clone().map(Arc::from),
             reset_run_id: None,
             reset_request_id: None,
             ended_by_reset: false,

@@ -22,6 +22,7 @@ pub mod time_skipping;
 pub mod timer;
 pub mod update;
 pub mod versioning;
+pub mod warnings;
 pub(crate) mod worker_builds;
 pub mod workflow_task;
 
@@ -43,7 +44,7 @@ pub use crate::values::formats::workflow::PauseRequest;
 use crate::values::ids::EventId;
 use crate::values::retry::doubled;
 use crate::values::time::Timestamp;
-use crate::workflows::workflow::record::{ResetFrom, TakenUpdate};
+use crate::workflows::workflow::record::{CronLog, ResetFrom, TakenUpdate};
 use activity::{Activity, Pause};
 use callback::Callback;
 use child::Child;
@@ -184,6 +185,8 @@ pub struct Core {
     pub cancel_requested: bool,
     /// Signals received, without those that are buffered.
     pub signal_count: i64,
+    /// `None` if the history has none.
+    pub warnings: Option<Arc<warnings::Warnings>>,
     /// Bytes of the events that wait for the started workflow task to end.
     pub buffered_size: usize,
     /// How many of these are signals.
@@ -226,6 +229,8 @@ pub struct Core {
     pub versioning: Option<Arc<versioning::Versioning>>,
     /// How far the run's own time is ahead. `None` for a run that never had time skipping.
     pub time_skipping: Option<Arc<TimeSkipping>>,
+    /// The health and the last runs of its cron. `None` until there is more to say than event 1 does.
+    pub cron: Option<Arc<CronLog>>,
 }
 
 impl TaskFailures {
@@ -235,7 +240,7 @@ impl TaskFailures {
 
     /// When any worker may have the next task.
     pub(crate) fn rest_until(&self) -> Timestamp {
-        let Some(doublings) = self.count.checked_sub(2) else {
+        let Some(doublings) = self.count.checked_sub(2 + self.exempt) else {
             return self.started_time;
         };
         let pause = doubled(Self::PAUSE_MIN, doublings, Self::PAUSE_MAX);
@@ -247,6 +252,7 @@ impl TaskFailures {
     pub(crate) fn before(task: &PendingWorkflowTask) -> Self {
         Self {
             count: u32::try_from(task.attempt - 1).unwrap_or(0),
+            exempt: 0,
             started_time: task.scheduled_time,
             worker: task.failed_with,
             offer_again_at: None,
@@ -332,6 +338,8 @@ pub struct Volatile {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TaskFailures {
     pub count: u32,
+    /// How many of them do not count for the pause.
+    pub exempt: u32,
     /// When the last of them was started.
     pub started_time: Timestamp,
     /// The worker that had the last of them.
@@ -352,6 +360,10 @@ impl State {
     /// Whether an operator has paused the run. A paused run accepts requests, but gives no tasks to workers.
     pub(crate) fn is_paused(&self) -> bool {
         self.core.status == WorkflowExecutionStatus::Paused
+    }
+
+    pub(crate) fn has_cron(&self) -> bool {
+        !self.core.start.attributes.cron_schedule.is_empty()
     }
 
     /// The types of its paused activities, each once.

@@ -40,7 +40,7 @@ impl Problem {
         before: Option<&Self>,
     ) -> Self {
         let name = camel(a.cause().as_str_name(), "WORKFLOW_TASK_FAILED_CAUSE_");
-        let failure = a.failure.as_ref().map(sdks::failure::condensed);
+        let failure = a.failure.as_ref().map(sdk_failures::failure::condensed);
         let failure = failure.map(|failure| Arc::new(kept(failure, FAILURE_KEPT_MAX)));
         Self { failure, ..Self::after(before, Self::FAILED, &name, at) }
     }
@@ -66,7 +66,7 @@ impl Problem {
         self.first_attempts += i32::from(!self.cause.ends_with("UnhandledCommand"));
     }
 
-    /// At least so many attempts have failed in a row, if the present one has this number.
+    /// At least this many attempts have failed in a row, if the present one has this number.
     pub(crate) fn failures(&self, attempt: i32) -> i32 {
         self.first_attempts.max(attempt - 1)
     }

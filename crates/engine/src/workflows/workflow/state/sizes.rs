@@ -11,7 +11,7 @@ use super::State;
 use crate::values::ids::EventId;
 use crate::workflows::workflow::record::Stored;
 
-/// The lean size may be so many times the limit of a history.
+/// The lean size may be this many times the limit of a history.
 pub const LEAN_FACTOR: i64 = 8;
 /// A lean view leaves out the inputs of activities from this size on.
 pub const LARGE_INPUT: usize = 4 << 10;

@@ -1,6 +1,6 @@
 //! A user timer.
 
-use sdks::small::Timer;
+use sdk_failures::small::Timer;
 
 use crate::machine::STUCK_AFTER;
 use crate::values::ids::EventId;

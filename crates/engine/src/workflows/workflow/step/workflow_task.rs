@@ -62,6 +62,7 @@ impl Step<'_> {
         if let Some((_, started)) = self.state.started_workflow_task() {
             self.state.volatile.failures = TaskFailures {
                 count,
+                exempt: self.state.volatile.failures.exempt,
                 started_time: started.time,
                 worker: started.worker,
                 offer_again_at: None,

@@ -73,6 +73,8 @@ fn attributes(name: &str, words: &mut Words) -> A {
         "ContinueAsNew" => continue_as_new(words),
         "RecordMarker" => record_marker(words),
         "Step" => small_sdk::marker(words),
+        "Warning" => small_sdk::warning(words),
+        "FailInChild" => small_sdk::fail_in_child(words),
         "FailInStep" => small_sdk::fail_in_step(words),
         "Upsert" => upsert(words),
         "ModifyMemo" => modify(words),

@@ -13,7 +13,7 @@ use proto::temporal::api::workflowservice::v1::RespondWorkflowTaskCompletedReque
 use super::requests;
 use super::script::{Played, Script};
 use crate::routing::deployment::{
-    Deployment, Ramp, Routing, SetCurrentVersion, SetRampingVersion, Surroundings, TaskQueue,
+    Deployment, DeploymentContext, Ramp, Routing, SetCurrentVersion, SetRampingVersion, TaskQueue,
     Version,
 };
 use crate::tests::words::Words;
@@ -66,7 +66,8 @@ impl Script {
         let now = self.world.now;
         let routing = Routing::new(self.world.deployments.values());
         let never = |_: &Version, _: &TaskQueue| false;
-        let around = Surroundings { now, has_pollers: &never, has_work: &never, routing: &routing };
+        let context =
+            DeploymentContext { now, has_pollers: &never, has_work: &never, routing: &routing };
         let new = || Deployment::create(&name, "", "", now);
         let mut deployment = self.world.deployments.get(&name).cloned().unwrap_or_else(new);
         let outcome = match what.as_str() {
@@ -77,7 +78,7 @@ impl Script {
                     _ => TaskQueueType::Workflow,
                 };
                 let queue = TaskQueue { name: words.text_or("queue", "q"), kind: kind.into() };
-                deployment.register(&version.build_id, queue, around)
+                deployment.register(&version.build_id, queue, context)
             }
             "current" => {
                 let ask = SetCurrentVersion {
@@ -85,7 +86,7 @@ impl Script {
                     allow_no_pollers: true,
                     ..SetCurrentVersion::default()
                 };
-                deployment.set_current_version(&ask, around).map(drop)
+                deployment.set_current_version(&ask, context).map(drop)
             }
             "ramps" => {
                 let ask = SetRampingVersion {
@@ -94,7 +95,7 @@ impl Script {
                     allow_no_pollers: true,
                     ..SetRampingVersion::default()
                 };
-                deployment.set_ramping_version(&ask, around).map(drop)
+                deployment.set_ramping_version(&ask, context).map(drop)
             }
             _ => return Err(format!("no verb deployment {what}").into()),
         };

@@ -42,6 +42,10 @@ impl Random {
             label if label.contains('/') => label.clone(),
             label => format!("{label}/1"),
         };
+        if runs[run].state.has_cron() && self.percent(10) {
+            let actions = ["run", "run request=r2", "pause", "resume", "grace period=5s"];
+            return format!("cron {} wf={label}", self.pick(&actions));
+        }
         match self.below(100) {
             0..=1 => self.signal_with_start(),
             2..=7 => self.signal(&label),

@@ -7,6 +7,7 @@
 mod audit;
 mod check;
 mod commands;
+mod cron;
 mod deployment;
 mod fuzz;
 mod jobs;

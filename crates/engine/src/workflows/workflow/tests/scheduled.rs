@@ -21,6 +21,7 @@ impl Script {
                 id: "schedule".to_owned(),
                 run_id: Bytes::from_static(&[7; 16]),
                 number,
+                is_backfill: false,
             },
             request,
         };

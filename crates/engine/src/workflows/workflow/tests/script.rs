@@ -8,7 +8,7 @@ use proto::temporal::api::workflowservice::v1::{
 
 use super::show::{Line, Show};
 use super::world::{Broken, Delivered, Delivery, World};
-use super::{operator, requests, show_event, updates};
+use super::{cron, operator, requests, show_event, updates};
 use crate::machine::token::WorkflowTaskToken;
 use crate::machine::{MessageAnswer, Reply, WorkflowTaskCompletedReply};
 use crate::tests::words::{Words, span};
@@ -126,6 +126,10 @@ impl Script {
                 let run = self.target(&mut words)?;
                 let input = operator::input(&verb, &mut words);
                 self.step(run, input)
+            }
+            "cron" => {
+                let run = self.target(&mut words)?;
+                self.step(run, cron::input(&mut words)?)
             }
             "deployment" => self.deployment(&mut words),
             "nexus" => self.nexus(&mut words),

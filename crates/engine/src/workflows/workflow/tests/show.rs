@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::script::since;
 use super::world::{Happened, Run};
 use super::{show_event, updates};
-use crate::machine::{Effect, Envelope, Message, OutsideCall, Priority, WorkflowTask};
+use crate::machine::{AddressedMessage, Effect, Message, OutsideCall, Priority, WorkflowTask};
 use crate::routing::deployment::{Directive, Version};
 use crate::values::spelling::camel;
 use crate::values::time::{Timestamp, duration};
@@ -164,6 +164,9 @@ impl<'a> Show<'a> {
             ChangeKind::JobRequested(id) => line.word(&format!("job requested scheduled={id}")),
             ChangeKind::JobWithdrawn(id) => line.word(&format!("job withdrawn scheduled={id}")),
             ChangeKind::JobForgotten(id) => line.word(&format!("job forgotten scheduled={id}")),
+            ChangeKind::RunDeadlineMoved(_) => line.word("run deadline moved"),
+            // `cron.rs` tests it.
+            ChangeKind::CronStatus(_) => return String::new(),
             ChangeKind::ParentAsked(_) => line.word("parent asked"),
             ChangeKind::AbandonedChildKept(id) => {
                 line.word("abandoned child kept");
@@ -475,7 +478,7 @@ impl<'a> Show<'a> {
     }
 }
 
-fn message(line: &mut Line, sent: &Envelope) {
+fn message(line: &mut Line, sent: &AddressedMessage) {
     let name = match &sent.message {
         Message::StartChild(_) => "StartChild",
         Message::ParentReady(()) => "ParentReady",

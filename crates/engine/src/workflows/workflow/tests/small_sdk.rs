@@ -8,8 +8,8 @@ use proto::temporal::api::common::v1::{Payload, Payloads};
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::failure::v1::{ApplicationFailureInfo, Failure};
 use proto::temporal::api::sdk::v1::WorkflowTaskCompletedMetadata;
-use sdks::small::NAME;
-use serde_json::json;
+use sdk_failures::small::NAME;
+use serde_json::{Value, json};
 
 use crate::tests::words::Words;
 
@@ -27,7 +27,8 @@ pub(super) fn error(kind: &str, message: &str) -> Failure {
     }
 }
 
-/// `Step call=1 name=charge attempt=2 of=10 running error=TEXT retried version=1`. It starts when it is recorded.
+/// `Step call=1 name=charge attempt=2 of=10 running error=TEXT retried version=1 timer=ID crashes=2`.
+/// It starts when it is recorded.
 pub(super) fn marker(words: &mut Words) -> Attributes {
     let failure = words.text("error").map(|message| error("Error", &message));
     let state = match (words.flag("running"), &failure) {
@@ -43,10 +44,21 @@ pub(super) fn marker(words: &mut Words) -> Attributes {
         "attempts": words.number("of"),
         "state": state,
         "retryIn": words.flag("retried").then_some(1000),
+        "retryTimer": words.text("timer"),
+        "crashes": words.number("crashes"),
     });
-    let payloads = vec![Payload { data: step.to_string().into(), ..Payload::default() }];
-    let details = [("step".to_owned(), Payloads { payloads })].into();
-    let marker_name = "steadfast-step".to_owned();
+    record("step", &step, failure)
+}
+
+/// `Warning message=TEXT`
+pub(super) fn warning(words: &mut Words) -> Attributes {
+    record("warning", &json!({ "kind": "any", "message": words.text("message") }), None)
+}
+
+fn record(kind: &str, facts: &Value, failure: Option<Failure>) -> Attributes {
+    let payloads = vec![Payload { data: facts.to_string().into(), ..Payload::default() }];
+    let details = [(kind.to_owned(), Payloads { payloads })].into();
+    let marker_name = format!("steadfast-{kind}");
     RecordMarkerCommandAttributes { marker_name, details, failure, ..Default::default() }.into()
 }
 
@@ -59,5 +71,13 @@ pub(super) fn fail_in_step(words: &mut Words) -> Attributes {
     if let Some(outer) = words.text("wrapped") {
         failure = caused(error("Error", &outer), failure);
     }
+    FailWorkflowExecutionCommandAttributes { failure: Some(failure) }.into()
+}
+
+/// `FailInChild id=ID`
+pub(super) fn fail_in_child(words: &mut Words) -> Attributes {
+    let message = format!("child workflow {:?} failed: boom", words.text_or("id", "c"));
+    let cause = Some(Box::new(error("Error", "boom")));
+    let failure = Failure { cause, ..error("ChildError", &message) };
     FailWorkflowExecutionCommandAttributes { failure: Some(failure) }.into()
 }

@@ -1,11 +1,11 @@
-//! `why`: the explanation of a run in a story, with surroundings from the words.
+//! `why`: the explanation of a run in a story, with a context from the words.
 
 use proto::steadfast::api::v1::Condition;
 
 use super::script::{Played, Script};
 use crate::explain;
 use crate::explain::Workflow;
-use crate::tests::why::{around, queue, shown};
+use crate::tests::why::{context, queue, shown};
 use crate::tests::words::Words;
 
 impl Script {
@@ -18,22 +18,22 @@ impl Script {
             Some(id) => Workflow::of_activity(state, id, now).ok_or("no such activity")?,
             None => Workflow::of(state, now),
         };
-        let mut around = around(words, self.world.now);
+        let mut context = context(words, self.world.now);
         let queue = queue(words, self.world.now);
-        around.queues = workflow.queues().into_iter().map(|name| (name, queue.clone())).collect();
+        context.queues = workflow.queues().into_iter().map(|name| (name, queue.clone())).collect();
         if activity.is_some() {
-            return Ok(shown(&explain::activity(&workflow, &around)));
+            return Ok(shown(&explain::activity(&workflow, &context)));
         }
-        around.recent = explain::Recent::read(&self.world.runs[run].audit.history);
-        if around.recent.has_steps() {
-            around.contents = explain::Contents::read(&self.world.runs[run].audit.history);
+        context.recent = explain::Recent::read(&self.world.runs[run].audit.history);
+        if context.recent.has_steps() {
+            context.contents = explain::Contents::read(&self.world.runs[run].audit.history);
         }
         for (initiated, id) in workflow.awaited("default") {
             let Some(child) = self.world.current(id) else { continue };
             let child = Workflow::of(&self.world.runs[child].state, self.world.now);
-            around.children.insert(initiated, explain::workflow(&child, &around));
+            context.children.insert(initiated, explain::workflow(&child, &context));
         }
-        Ok(shown(&explain::workflow(&workflow, &around)))
+        Ok(shown(&explain::workflow(&workflow, &context)))
     }
 }
 
@@ -83,7 +83,7 @@ fn a_step_is_stuck_for_filters_when_it_is_for_why() {
             format!("worker completes commands=(StartTimer id=1-retry-{attempt}-charge after=16s)");
         script.play(&line).map_err(|fault| fault.to_string()).unwrap();
         let workflow = Workflow::of(&script.world.runs[0].state, script.world.now);
-        let row = explain::workflow_summary(&workflow, &explain::Surroundings::default());
+        let row = explain::workflow_summary(&workflow, &explain::ExplainContext::default());
         assert_eq!((row.condition(), &*row.step), (condition, "charge"));
         let group = workflow.group().map(|group| (group.problem, group.activity));
         assert_eq!(group, problem.map(|problem| (problem.to_owned(), "charge".to_owned())));

@@ -14,8 +14,8 @@ use uuid::Uuid;
 use super::audit::Audit;
 use super::check;
 use crate::machine::{
-    ActivityTaskOffer, Effect, Envelope, ExecutionState as _, Message, MessageAnswer, Observation,
-    Reply, UpdateNews, WorkflowTask, WorkflowTaskOffer,
+    ActivityTaskOffer, AddressedMessage, Effect, ExecutionState as _, Message, MessageAnswer,
+    Observation, Reply, UpdateNews, WorkflowTask, WorkflowTaskOffer,
 };
 use crate::routing::deployment::{Deployment, Directive, Routing};
 use crate::search::search_attributes::SearchAttributeType;
@@ -82,14 +82,14 @@ pub(super) struct Run {
     observed_starts: usize,
     /// The status of each close that was observed.
     observed_closes: Vec<WorkflowExecutionStatus>,
-    /// Its retention has passed when the world had so many runs. It cannot be found any more.
+    /// Its retention has passed when the world had this many runs. It cannot be found any more.
     pub(super) gone_at: Option<usize>,
 }
 
 /// A message or an answer on its way between runs.
 #[derive(Clone, Debug)]
 pub(super) enum Delivery {
-    Message { from: usize, sent: Box<Envelope> },
+    Message { from: usize, sent: Box<AddressedMessage> },
     Answer { to: usize, seq: u64, answer: MessageAnswer },
 }
 
@@ -466,7 +466,7 @@ impl World {
         }
     }
 
-    fn receive(&mut self, sent: Envelope) -> Result<MessageAnswer, Broken> {
+    fn receive(&mut self, sent: AddressedMessage) -> Result<MessageAnswer, Broken> {
         // As if it came from another node.
         let message =
             Message::from_bytes(sent.message.to_bytes()).ok_or("a message cannot be read")?;

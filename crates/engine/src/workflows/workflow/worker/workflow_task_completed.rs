@@ -42,7 +42,7 @@ pub(crate) fn complete(
         ));
     }
     let identity = request.identity.clone();
-    let (request, nexus_endpoints) =
+    let (mut request, nexus_endpoints) =
         match completion_pages::receive(step, request, nexus_endpoints)? {
             Paged::Whole(request, nexus_endpoints) => (*request, nexus_endpoints),
             Paged::Kept => return Ok(Reply::Done),
@@ -61,6 +61,10 @@ pub(crate) fn complete(
     let original_scheduled_time =
         step.state.core.workflow_task.as_ref().map(|task| task.original_scheduled_time);
     let unhandled = !step.state.buffered.is_empty();
+    let refuses_close = unhandled && has_markers_before_close(&request);
+    if refuses_close {
+        request.commands.pop();
+    }
     let directive_before = settled_directive(step.state);
     let before = step.savepoint();
     let worker_version = said.version.clone();
@@ -97,6 +101,9 @@ pub(crate) fn complete(
     if let Err(bad) = carried_out {
         step.undo_to(before);
         return bad_command(step, bad, &request.identity);
+    }
+    if refuses_close {
+        return refuse_close(step, context.eager);
     }
     if step.state.is_open() {
         if !request.force_create_new_workflow_task {
@@ -138,6 +145,42 @@ pub(crate) fn complete(
     }
     reply.query_results = request.query_results;
     Ok(Reply::WorkflowTaskCompleted(Box::new(reply)))
+}
+
+/// Whether the small SDK closes the run in a commit that also has markers. If these were lost with a
+/// refused close, steps that have succeeded would run again.
+fn has_markers_before_close(request: &RespondWorkflowTaskCompletedRequest) -> bool {
+    let Some((last, others)) = request.commands.split_last() else { return false };
+    sdk_failures::small::is_named_in(request.sdk_metadata.as_ref())
+        && closes(last.command_type())
+        && others.iter().any(|command| command.command_type() == CommandType::RecordMarker)
+}
+
+/// Ends a completion of which all but the close is recorded
+/// (docs/reference/behaviour.md#buffered-events). The answer is an error, so it can bring no task.
+fn refuse_close(step: &mut Step<'_>, eager: Vec<EventId>) -> Result<Reply, Rejection> {
+    for id in eager {
+        step.offer_activity(id);
+    }
+    update::reject_unprocessed(step);
+    step.flush_buffer();
+    let goes_on = !step.state.is_paused();
+    step.state.volatile.close_contended = goes_on;
+    // The close needs a task even if no news is left, because a command has canceled a fired timer.
+    if goes_on {
+        step.schedule_workflow_task();
+    }
+    step.refuse(Rejection::invalid(command::short_name(Cause::UnhandledCommand)))
+}
+
+fn closes(kind: CommandType) -> bool {
+    matches!(
+        kind,
+        CommandType::CompleteWorkflowExecution
+            | CommandType::FailWorkflowExecution
+            | CommandType::CancelWorkflowExecution
+            | CommandType::ContinueAsNewWorkflowExecution
+    )
 }
 
 /// Gives the worker the activities that it wants to run itself, as far as they fit into an answer. The others wait for
@@ -203,17 +246,10 @@ fn check_sequence(request: &RespondWorkflowTaskCompletedRequest) -> Result<(), R
     let commands = &request.commands;
     for (index, command) in commands.iter().enumerate() {
         let kind = CommandType::try_from(command.command_type).unwrap_or(CommandType::Unspecified);
-        let closes = matches!(
-            kind,
-            CommandType::CompleteWorkflowExecution
-                | CommandType::FailWorkflowExecution
-                | CommandType::CancelWorkflowExecution
-                | CommandType::ContinueAsNewWorkflowExecution
-        );
         if kind == CommandType::Unspecified {
             return Err(Rejection::invalid("unknown command type: Unspecified"));
         }
-        if closes && index + 1 < commands.len() {
+        if closes(kind) && index + 1 < commands.len() {
             let names: Vec<_> = commands.iter().map(|c| command::name(c.command_type)).collect();
             return Err(Rejection::invalid(format!(
                 "invalid command sequence: [{}], command {} must be the last command.",

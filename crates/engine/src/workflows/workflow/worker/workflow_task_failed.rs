@@ -3,6 +3,7 @@
 
 use proto::temporal::api::enums::v1::WorkflowTaskFailedCause as Cause;
 use proto::temporal::api::workflowservice::v1::RespondWorkflowTaskFailedRequest;
+use sdk_failures::small::Fault;
 
 use crate::machine::Reply;
 use crate::machine::failure::kept;
@@ -10,6 +11,10 @@ use crate::machine::token::WorkflowTaskToken;
 use crate::values::rejection::Rejection;
 use crate::workflows::workflow::step::Step;
 use crate::workflows::workflow::{command, started_task};
+
+/// During a deployment, only some workers of the small SDK have the code of a run. Its task gets
+/// this many more attempts without a pause to reach one of them.
+const DEPLOYMENT_ATTEMPTS: u32 = 60;
 
 pub(crate) fn fail(
     step: &mut Step<'_>,
@@ -26,6 +31,9 @@ pub(crate) fn fail(
         return Ok(Reply::Done);
     }
     step.count_failed_task();
+    if request.failure.as_ref().and_then(Fault::read) == Some(Fault::Deployment) {
+        step.state.volatile.failures.exempt = DEPLOYMENT_ATTEMPTS;
+    }
     let size_max = step.env.limits.blob_size_error;
     started_task::fail(
         step,

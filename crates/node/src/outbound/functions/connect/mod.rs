@@ -25,7 +25,7 @@ use peers::{Kind, PeerRequest, Peers, TransportError, id_of};
 
 /// How often a worker extends the lease of a call.
 pub const EXTEND_EVERY: Duration = Duration::from_secs(3);
-/// A call is lost if its worker says nothing about it for so long. That leaves a worker time to connect again.
+/// A call is lost if its worker says nothing about it for this long. That leaves a worker time to connect again.
 const LEASE: Duration = Duration::from_secs(15);
 
 #[derive(Default)]

@@ -7,15 +7,10 @@ use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
-use trust::public_key;
+use tls_trust::public_key;
 use webpki::{CertRevocationList, OwnedCertRevocationList};
 
-const NO_SYSTEM_ROOTS: &str = "this system has no trusted CAs; install them (the package \
-    ca-certificates), or name the database's CA with sslrootcert=FILE";
-const ENCRYPTED: &str = "the server cannot use sslpassword; decrypt the key with \
-    `openssl pkey -in KEY -out PLAIN`";
-const KEY_TYPES: &str =
-    "use a key with RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519";
+use super::error::TlsError;
 
 /// The trusted CAs.
 pub(super) struct Roots {
@@ -26,13 +21,13 @@ pub(super) struct Roots {
 }
 
 impl Roots {
-    pub(super) fn read(&self) -> Result<Vec<CertificateDer<'static>>, String> {
+    pub(super) fn read(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let own = self.file.as_deref().map(|file| sections(&self.origin, file, "certificate"));
         let mut all: Vec<CertificateDer<'static>> = own.transpose()?.unwrap_or_default();
         if self.has_system {
-            all.extend(trust::system_certificates().unwrap_or_default());
+            all.extend(tls_trust::system_certificates().unwrap_or_default());
         }
-        if all.is_empty() { Err(NO_SYSTEM_ROOTS.to_owned()) } else { Ok(all) }
+        if all.is_empty() { Err(TlsError::NoSystemRoots) } else { Ok(all) }
     }
 }
 
@@ -53,19 +48,18 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    pub(super) fn read(&self) -> Result<CertifiedKey, String> {
+    pub(super) fn read(&self) -> Result<CertifiedKey, TlsError> {
         let chain: Vec<CertificateDer<'static>> =
             sections("sslcert", &self.certificate, "certificate")?;
-        let wrong = |words: &str| format!("sslkey: {}: {words}", self.key.display());
         let bytes = contents("sslkey", &self.key)?;
         if String::from_utf8_lossy(&bytes).contains("ENCRYPTED") {
-            return Err(wrong(ENCRYPTED));
+            return Err(TlsError::EncryptedKey(self.key.clone()));
         }
         let key = PrivateKeyDer::from_pem_slice(&bytes).ok();
         let key = key.or_else(|| PrivateKeyDer::try_from(bytes).ok());
+        let key = key.ok_or_else(|| TlsError::NoKey(self.key.clone()))?;
         let key =
-            key.ok_or_else(|| wrong("it has no private key in PEM or DER that is not encrypted"))?;
-        let key = any_supported_type(&key).map_err(|_| wrong(KEY_TYPES))?;
+            any_supported_type(&key).map_err(|_| TlsError::UnsupportedKey(self.key.clone()))?;
         // `rustls` would compare them too, but it cannot read a certificate of version 1.
         let certified = chain.first().and_then(|own| public_key(own).ok());
         if key
@@ -73,25 +67,21 @@ impl Identity {
             .zip(certified)
             .is_some_and(|(own, other)| own.as_ref() != other.as_ref())
         {
-            return Err(wrong("it is not the key of the certificate in sslcert"));
+            return Err(TlsError::OtherKey(self.key.clone()));
         }
         Ok(CertifiedKey::new(chain, key))
     }
 }
 
-pub(super) fn revocation_lists(file: &Path) -> Result<Vec<CertRevocationList<'static>>, String> {
-    let wrong = |words: String| format!("sslcrl: {}: {words}", file.display());
+pub(super) fn revocation_lists(file: &Path) -> Result<Vec<CertRevocationList<'static>>, TlsError> {
     let mut all: Vec<CertRevocationList<'static>> = Vec::new();
     for der in sections::<CertificateRevocationListDer<'static>>("sslcrl", file, "CRL")? {
-        let list = OwnedCertRevocationList::from_der(&der).map_err(|error| {
-            wrong(format!(
-                "{error}; make a list of version 2, as `openssl ca -gencrl` does with crlnumber"
-            ))
-        })?;
+        let list = OwnedCertRevocationList::from_der(&der)
+            .map_err(|cause| TlsError::InvalidRevocationList { file: file.into(), cause })?;
         let list = CertRevocationList::from(list);
         // Only the first one would count.
         if all.iter().any(|other| other.issuer() == list.issuer()) {
-            return Err(wrong("it has two lists of one CA; keep only the newest".to_owned()));
+            return Err(TlsError::TwoRevocationLists(file.into()));
         }
         all.push(list);
     }
@@ -99,24 +89,26 @@ pub(super) fn revocation_lists(file: &Path) -> Result<Vec<CertRevocationList<'st
 }
 
 /// Without the byte order mark that editors on Windows write.
-fn contents(parameter: &str, file: &Path) -> Result<Vec<u8>, String> {
+fn contents(parameter: &str, file: &Path) -> Result<Vec<u8>, TlsError> {
     // Some drivers take the text of a certificate or a key in the place of its name.
     if file.to_string_lossy().contains("-----") {
-        return Err(format!("{parameter} is the name of a file, and not its text"));
+        return Err(TlsError::TextForName { parameter: parameter.into() });
     }
-    let bytes = std::fs::read(file);
-    let bytes = bytes.map_err(|error| format!("{parameter}: {}: {error}", file.display()))?;
+    let unreadable =
+        |cause| TlsError::Unreadable { parameter: parameter.into(), file: file.into(), cause };
+    let bytes = std::fs::read(file).map_err(unreadable)?;
     Ok(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).to_vec())
 }
 
 /// There is at least one.
-fn sections<T: PemObject>(parameter: &str, file: &Path, what: &str) -> Result<Vec<T>, String> {
+fn sections<T: PemObject>(
+    parameter: &str,
+    file: &Path,
+    what: &'static str,
+) -> Result<Vec<T>, TlsError> {
     let bytes = contents(parameter, file)?;
     match T::pem_slice_iter(&bytes).collect::<Result<Vec<_>, _>>() {
         Ok(all) if !all.is_empty() => Ok(all),
-        _ => Err(format!(
-            "{parameter}: {} has no {what} in PEM, or a damaged one; openssl converts DER with -inform der",
-            file.display()
-        )),
+        _ => Err(TlsError::NoPem { parameter: parameter.into(), file: file.into(), what }),
     }
 }

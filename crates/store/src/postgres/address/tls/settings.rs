@@ -9,6 +9,7 @@ use tokio_postgres::config::{Host, SslMode, SslNegotiation};
 
 use super::files::{Identity, Roots};
 use super::{TlsSettings, Verify};
+use crate::postgres::address::error::AddressError;
 use crate::postgres::address::parameters::Parameters;
 
 const MODES: &[&str] = &["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
@@ -29,15 +30,13 @@ impl TlsSettings {
     pub(in crate::postgres::address) fn new(
         given: &mut Parameters,
         hosts: &mut [Config],
-    ) -> Result<Self, String> {
+    ) -> Result<Self, AddressError> {
         ignore_overruled_roots(given)?;
         let (mut mode, origin) = mode(given)?;
         let is_direct = given.choice("sslnegotiation", &["postgres", "direct"])? == Some("direct");
         if is_direct && mode == Mode::Prefer {
-            return Err(format!(
-                "{}=direct needs sslmode=require or more",
-                given.origin("sslnegotiation")
-            ));
+            let origin = given.origin("sslnegotiation").into();
+            return Err(AddressError::DirectWithoutTls { origin });
         }
         if mode >= Mode::Require && hosts.iter().any(is_socket) {
             given.warn(format!("{origin} has no effect on a Unix socket, which never has TLS"));
@@ -52,11 +51,7 @@ impl TlsSettings {
         let roots = roots(given, mode);
         let verify = match (mode, &roots.file) {
             (Mode::VerifyFull, _) => Verify::IssuerAndHost,
-            (Mode::VerifyCa, None) => {
-                return Err(format!(
-                    "{origin}=verify-ca needs sslrootcert, or ~/.postgresql/root.crt"
-                ));
-            }
+            (Mode::VerifyCa, None) => return Err(AddressError::VerifyWithoutRoots { origin }),
             (Mode::Disable, _) | (_, None) => Verify::Nothing,
             (_, Some(_)) => Verify::Issuer,
         };
@@ -72,7 +67,7 @@ impl TlsSettings {
 }
 
 /// `PGSSLROOTCERT=system` implies a mode. As with `PGSSLMODE`, that of the text counts more.
-fn ignore_overruled_roots(given: &mut Parameters) -> Result<(), String> {
+fn ignore_overruled_roots(given: &mut Parameters) -> Result<(), AddressError> {
     let own_mode = named_mode(given, "sslmode")?.filter(|_| !given.is_inherited("sslmode"));
     let is_system = given.text("sslrootcert").is_some_and(|roots| roots == "system");
     if is_system && own_mode.is_some_and(|mode| mode != Mode::VerifyFull) {
@@ -112,11 +107,12 @@ fn set_mode(host: &mut Config, mode: Mode, is_direct: bool) {
 }
 
 /// The strictest mode that any parameter asks for, and that parameter.
-fn mode(given: &Parameters) -> Result<(Mode, String), String> {
+fn mode(given: &Parameters) -> Result<(Mode, String), AddressError> {
     let is_system = given.text("sslrootcert").is_some_and(|roots| roots == "system");
     let chosen = named_mode(given, "sslmode")?;
     if is_system && chosen.is_some_and(|mode| mode != Mode::VerifyFull) {
-        return Err(format!("{}=system needs sslmode=verify-full", given.origin("sslrootcert")));
+        let origin = given.origin("sslrootcert").into();
+        return Err(AddressError::SystemRootsWithoutVerify { origin });
     }
     let ssl = match given.switch("ssl") {
         Ok(is_on) => is_on.filter(|is_on| *is_on).map(|_| Mode::Require),
@@ -133,7 +129,7 @@ fn mode(given: &Parameters) -> Result<(Mode, String), String> {
     Ok((mode.unwrap_or(Mode::Prefer), given.origin(name).to_owned()))
 }
 
-fn named_mode(given: &Parameters, name: &str) -> Result<Option<Mode>, String> {
+fn named_mode(given: &Parameters, name: &str) -> Result<Option<Mode>, AddressError> {
     // The driver of Node.js has this one.
     let mode = given.choice(name, &["no-verify"]).or_else(|_| given.choice(name, MODES))?;
     Ok(mode.map(|mode| match mode {
@@ -165,7 +161,7 @@ fn roots(given: &Parameters, mode: Mode) -> Roots {
     }
 }
 
-fn identity(given: &Parameters) -> Result<Option<Identity>, String> {
+fn identity(given: &Parameters) -> Result<Option<Identity>, AddressError> {
     if given.choice("sslcertmode", &["disable"]).is_ok_and(|mode| mode.is_some()) {
         return Ok(None);
     }
@@ -175,23 +171,22 @@ fn identity(given: &Parameters) -> Result<Option<Identity>, String> {
         (Some(certificate), Some(key)) => {
             Ok(Some(Identity { certificate, key, is_optional: !is_named("sslcert") }))
         }
-        _ if is_named("sslcert") || is_named("sslkey") => {
-            Err("sslcert and sslkey need each other; name the database's CA with sslrootcert"
-                .into())
-        }
+        _ if is_named("sslcert") || is_named("sslkey") => Err(AddressError::HalfIdentity),
         _ => Ok(None),
     }
 }
 
-fn versions(given: &Parameters) -> Result<Vec<&'static SupportedProtocolVersion>, String> {
+fn versions(given: &Parameters) -> Result<Vec<&'static SupportedProtocolVersion>, AddressError> {
     let limit = |name| given.text(name).map_or(Ok(None), |_| given.choice(name, VERSIONS));
     let (min, max) = ("ssl_min_protocol_version", "ssl_max_protocol_version");
     let range = limit(min)?.unwrap_or("TLSv1")..=limit(max)?.unwrap_or("TLSv1.3");
     let all = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)].into_iter();
     let chosen: Vec<_> = all.filter(|(name, _)| range.contains(name)).map(|(_, one)| one).collect();
     if chosen.is_empty() {
-        let (min, max) = (given.origin(min), given.origin(max));
-        return Err(format!("{max} must be TLSv1.2 or TLSv1.3, and not below {min}"));
+        return Err(AddressError::NoTlsVersion {
+            min: given.origin(min).into(),
+            max: given.origin(max).into(),
+        });
     }
     Ok(chosen)
 }

@@ -20,7 +20,7 @@ pub(in crate::postgres::site) const MARK: &str = "INSERT INTO meta \
 const MARKED: &str =
     "SELECT (SELECT convert_from(value, 'UTF8')::bigint FROM meta WHERE key = 'site/fork')";
 
-/// Transactions do not commit in the order of their ids. No commit of a node is overtaken by more than so many.
+/// Transactions do not commit in the order of their ids. No commit of a node is overtaken by more than this many.
 const OVERTAKEN_MAX: i64 = 100_000;
 
 pub(super) struct Fork {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::pages::schedules::spec::{DAYS, MONTHS};
+use due_times::words::{DAYS, MONTHS};
 
 /// The fields of a cron string, as the pages name them if they have no words for a calendar.
 const FIELDS: [&str; 7] =
@@ -79,7 +79,7 @@ impl Said {
         let (count, rest) = numbers(words.strip_prefix(&["every"]).unwrap_or(words));
         match (words.first()?, &count[..], rest) {
             (&"every", [] | [1..=60], [unit, rest @ ..]) => {
-                let unit = prose::typed::span(&format!("1 {unit}")).ok()?.as_secs();
+                let unit = text::typed::span(&format!("1 {unit}")).ok()?.as_secs();
                 let unit = u32::try_from(unit).ok().filter(|unit| (1..=HOUR).contains(unit))?;
                 self.every.replace(unit * count.first().unwrap_or(&1)).is_none().then_some(rest)
             }
@@ -200,7 +200,7 @@ fn clock(words: Words<'_>) -> Option<(u32, Words<'_>)> {
         return None;
     }
     let utc = jiff::tz::TimeZone::UTC;
-    let time = prose::typed::moment(&format!("today {clock}"), jiff::Timestamp::UNIX_EPOCH, &utc);
+    let time = text::typed::moment(&format!("today {clock}"), jiff::Timestamp::UNIX_EPOCH, &utc);
     Some((u32::try_from(time.ok()?.as_second()).ok()?, rest))
 }
 

@@ -2,17 +2,20 @@
 //! The API keeps Temporal's syntax, so each rule is turned into that.
 //!
 //! - [`in_words`]: rules such as `Monday to Friday at 05:30`. [`preview`]: what a cron string means, before it is saved.
+//! - [`clocks`]: the choice for the days on which clocks change.
 
+pub(super) mod clocks;
 mod in_words;
 mod preview;
 #[cfg(test)]
 mod tests;
 
+use crate::kit::component::form::Typed;
+use crate::kit::view::View;
+use due_times::cron::{Cron, looks_like_field};
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
-use prose::typed::{self, Mistake};
-use ui_kit::component::form::Typed;
-use ui_kit::view::View;
+use text::typed::{self, Mistake};
 
 const FORMS: &str =
     "Write a rule such as “every 15 minutes”, “Monday to Friday at 05:30” or “30 5 * * 1-5”.";
@@ -20,7 +23,7 @@ const DESCRIPTORS: [&str; 7] =
     ["yearly", "annually", "monthly", "weekly", "daily", "midnight", "hourly"];
 /// The name of the fields that have the chosen readings, before their number.
 const READING: &str = "reading";
-/// A page asks about so many rules at a time, because each costs a search for its next times.
+/// A page asks about this many rules at a time, because each costs a search for its next times.
 const QUESTIONS_MAX: usize = 10;
 
 /// A rule in Temporal's syntax.
@@ -45,8 +48,28 @@ impl Reading {
     }
 }
 
+/// Why a rule cannot be read, as a sentence with a right form.
+#[derive(Debug, thiserror::Error)]
+enum WrongRule {
+    #[error("{}", .0.sentence())]
+    Value(#[from] Mistake),
+    #[error("“{}” cannot be read. {FORMS}", text::cut(.0, 60))]
+    Unreadable(String),
+    #[error(
+        "Months differ in length. Write “first day of the month, only in January and July”, or the like."
+    )]
+    IntervalOfMonths,
+    #[error("A cron string has 5 to 7 fields, and this has {0}. {FORMS}")]
+    FieldCount(usize),
+    #[error(
+        "“{}” looks like a command. Write only the times here: “{times}”. To run the commands of a crontab, use “steadfast cron FILE”.",
+        text::cut(.command, 60)
+    )]
+    Command { times: String, command: String },
+}
+
 /// The rules that were typed, each with its text. What the schedule has already, as `saved` shows it, is clear.
-fn all(typed: &Typed, saved: &str) -> Vec<(String, Result<Rule, String>)> {
+fn all(typed: &Typed, saved: &str) -> Vec<(String, Result<Rule, WrongRule>)> {
     let rule = |line: &str| match saved.lines().any(|saved| saved == line) {
         true => Ok(Rule::Clear(vec![line.to_owned()])),
         false => read(line),
@@ -70,7 +93,7 @@ pub(super) fn cron_strings(typed: &mut Typed, saved: &str) -> Vec<String> {
                 Some(reading) => strings.extend_from_slice(&reading.lines),
                 None => typed.wrong("rules", "Nothing is saved yet. Choose below what you mean."),
             },
-            Err(why) => typed.wrong("rules", why),
+            Err(why) => typed.wrong("rules", why.to_string()),
         }
     }
     strings
@@ -98,7 +121,7 @@ pub(super) fn questions(view: &View, typed: &Typed, saved: &str) -> Markup {
                         span { (preview::words(&reading.lines)) }
                         small {
                             (reading.name)
-                            @if value.is_none() { " " (preview::next_times(&reading.lines, view.now, &zone)) }
+                            @if value.is_none() { " " (preview::next_times(&reading.lines, view.now, &zone, clocks::chosen(typed)).unwrap_or_default()) }
                         }
                     }
                 }
@@ -108,12 +131,10 @@ pub(super) fn questions(view: &View, typed: &Typed, saved: &str) -> Markup {
     html! { @for question in shown { (question) } }
 }
 
-/// # Errors
-/// A sentence with a right form.
-fn read(line: &str) -> Result<Rule, String> {
-    let (rule, comment) = line.split_once('#').unwrap_or((line, ""));
+fn read(line: &str) -> Result<Rule, WrongRule> {
+    let (rule, comment) = due_times::spec::split_comment(line);
     let rule = typed::tidy(rule);
-    let (prefix, rule) = split_zone(&rule).map_err(|mistake| mistake.sentence())?;
+    let (prefix, rule) = split_zone(&rule)?;
     let comment = if comment.is_empty() { String::new() } else { format!(" #{comment}") };
     let complete = |lines: &mut Vec<String>| {
         lines.iter_mut().for_each(|line| *line = format!("{prefix}{line}{comment}"));
@@ -146,8 +167,9 @@ fn split_zone(rule: &str) -> Result<(String, String), Mistake> {
     Ok(at_end.unwrap_or_else(|| (String::new(), rule.to_owned())))
 }
 
-fn without_zone(rule: &str) -> Result<Rule, String> {
+fn without_zone(rule: &str) -> Result<Rule, WrongRule> {
     let fields: Vec<&str> = rule.split(' ').collect();
+    refuse_command(&fields)?;
     let is_cron =
         |field: &&str| field.chars().all(|it| it.is_ascii_digit() || "*/,-+".contains(it));
     if fields.len() > 1 && fields[..2].iter().all(is_cron) {
@@ -162,7 +184,7 @@ fn without_zone(rule: &str) -> Result<Rule, String> {
         } else if let Some(interval) = interval(part)? {
             lines.push(interval);
         } else if lower != "only when somebody runs it" {
-            let wrong = || format!("“{}” cannot be read. {FORMS}", prose::cut(part, 60));
+            let wrong = || WrongRule::Unreadable(part.to_owned());
             lines.extend(in_words::lines(&lower).ok_or_else(wrong)?);
         }
     }
@@ -170,7 +192,7 @@ fn without_zone(rule: &str) -> Result<Rule, String> {
 }
 
 /// `@every 15m`, `every 15 minutes`, `every day, moved by 2 hours`. `None` if the rule is something else.
-fn interval(rule: &str) -> Result<Option<String>, String> {
+fn interval(rule: &str) -> Result<Option<String>, WrongRule> {
     let Some((first, rest)) = rule.split_once(' ') else { return Ok(None) };
     let is_marked = first.eq_ignore_ascii_case("@every");
     if !is_marked && !first.eq_ignore_ascii_case("every") {
@@ -192,21 +214,20 @@ fn interval(rule: &str) -> Result<Option<String>, String> {
     };
     match (every, typed::span(phase)) {
         _ if descriptor.is_some() => Ok(descriptor.map(str::to_owned)),
-        (Ok(_), _) if rest.to_lowercase().contains("mo") && !rest.contains("moved") => Err(
-            "Months differ in length. Write “first day of the month, only in January and July”, or the like."
-                .to_owned(),
-        ),
+        (Ok(_), _) if rest.to_lowercase().contains("mo") && !rest.contains("moved") => {
+            Err(WrongRule::IntervalOfMonths)
+        }
         (Ok(every), Ok(phase)) => {
             Ok(Some(format!("@every {}s/{}s", every.as_secs_f64(), phase.as_secs_f64())))
         }
         // The server knows more of Go's forms, such as `30m1h`.
         _ if first == "@every" && !rest.contains([' ', 'M']) => Ok(Some(rule.to_owned())),
-        (Err(mistake), _) | (_, Err(mistake)) if is_marked => Err(mistake.sentence()),
+        (Err(mistake), _) | (_, Err(mistake)) if is_marked => Err(mistake.into()),
         _ => Ok(None),
     }
 }
 
-fn cron(fields: &[&str]) -> Result<Rule, String> {
+fn cron(fields: &[&str]) -> Result<Rule, WrongRule> {
     // Quartz and Spring write a question mark for any day.
     let fields =
         Vec::from_iter(fields.iter().map(|field| if *field == "?" { "*" } else { *field }));
@@ -234,18 +255,35 @@ fn cron(fields: &[&str]) -> Result<Rule, String> {
             reading("The last field is the year, as in Temporal.", vec![format!("0 {line}")]),
         ],
         6 | 7 => Vec::new(),
-        count => {
-            return Err(format!("A cron string has 5 to 7 fields, and this has {count}. {FORMS}"));
-        }
+        count => return Err(WrongRule::FieldCount(count)),
     };
-    let is_valid = |it: &Reading| it.lines.iter().all(|line| preview::calendar(line).is_some());
+    let is_valid = |it: &Reading| preview::spec(&it.lines).is_some();
     let readings = Vec::from_iter(readings.into_iter().filter(is_valid));
     Ok(match readings.as_slice() {
         [one, other] if one.lines == other.lines => Rule::Clear(vec![line]),
-        // The server says what is wrong with it.
-        [] => Rule::Clear(vec![line]),
+        // If it is no rule of a crontab either, the server says what is wrong with it.
+        [] => Rule::Clear(as_in_crontab(&line).unwrap_or_else(|| vec![line])),
         _ => Rule::Unclear(readings),
     })
+}
+
+/// The cron strings for forms that Temporal's syntax lacks, such as `L` and `mon-sun`.
+fn as_in_crontab(line: &str) -> Option<Vec<String>> {
+    let cron = Cron::of_crontab(line, "").ok()?;
+    let lines = due_times::words::lines(&clocks::without_choice(cron.spec()))?;
+    (!lines.is_empty()).then(|| lines.lines().map(str::to_owned).collect())
+}
+
+/// Answers a whole line of a crontab.
+fn refuse_command(words: &[&str]) -> Result<(), WrongRule> {
+    let count = if words.first().is_some_and(|word| word.starts_with('@')) { 1 } else { 5 };
+    let Some((rule, command @ [first, ..])) = words.split_at_checked(count) else { return Ok(()) };
+    let rule = rule.join(" ");
+    let is_weekday = preview::spec(&[format!("0 0 * * {first}")]).is_some();
+    if is_weekday || looks_like_field(first) || Cron::of_crontab(&rule, "").is_err() {
+        return Ok(());
+    }
+    Err(WrongRule::Command { times: rule, command: command.join(" ") })
 }
 
 /// A line of seven fields as cron reads it: if it limits both the day and the weekday, one of them is enough.

@@ -51,6 +51,9 @@ fn rules_become_those_of_the_api() {
         ("every day at 02:00, New York time", "CRON_TZ=America/New_York 0 0 2 * * * *"),
         ("TZ=europe/berlin 0\u{a0}9 ? * mon–fri # a", "CRON_TZ=Europe/Berlin 0 9 * * mon-fri # a"),
         ("“0 9 * * *”", "0 9 * * *"),
+        ("0 9 * * SUN#1 # a", "0 9 * * SUN#1 # a"),
+        ("0 9 * * mon-sun", "0 9 * * *"),
+        ("0 9 L * *", "0 9 28-31 * * # steadfast: month-end=day"),
         ("0 9 * * * 2030", "0 9 * * * 2030"),
         ("30 0 9 * * * *", "30 0 9 * * * *"),
     ] {
@@ -62,6 +65,8 @@ fn rules_become_those_of_the_api() {
 fn what_is_not_understood_gets_a_right_form() {
     for (typed, expected) in [
         ("0 9 * *", "this has 4"),
+        ("30 2 * * * /usr/bin/backup --all now", "only the times here: “30 2 * * *”"),
+        ("@daily root backup", "steadfast cron FILE"),
         ("every 2 months", "differ in length"),
         ("@every 5M", "minutes or months"),
         ("TZ=Berlin 0 9 * * *", "did you mean Europe/Berlin?"),
@@ -74,7 +79,7 @@ fn what_is_not_understood_gets_a_right_form() {
         ("every hour, 22:00 to 02:00", "cannot be read"),
         ("every day at 02:00; except Sunday", "cannot be read"),
     ] {
-        let error = read(typed).unwrap_err();
+        let error = read(typed).unwrap_err().to_string();
         assert!(error.contains(expected), "{typed}: {error}");
     }
 }
@@ -115,9 +120,12 @@ fn the_next_times_are_in_the_zone_of_the_schedule() {
     let (now, zone) =
         ("2026-03-13T08:30:00Z".parse().unwrap(), typed::zone("Europe/Berlin").unwrap());
     assert_eq!(
-        preview::next_times(&["0 0 9 * * 5-7 *".to_owned()], now, &zone),
+        preview::next_times(&["0 0 9 * * 5-7 *".to_owned()], now, &zone, None).unwrap(),
         "Next: Sat 14 Mar 2026 09:00:00, Sun 15 Mar 2026 09:00:00, Fri 20 Mar 2026 09:00:00 (Europe/Berlin)."
     );
-    let never = preview::next_times(&["0 0 9 30 2 * *".to_owned()], now, &zone);
+    let never = preview::next_times(&["0 0 9 30 2 * *".to_owned()], now, &zone, None).unwrap();
     assert_eq!(never, "It is not due in the next years.");
+    let once = clocks::chosen(&Typed::default());
+    let skipped = preview::next_times(&["30 2 29 * *".to_owned()], now, &zone, once).unwrap();
+    assert!(skipped.starts_with("Next: Sun 29 Mar 2026 03:00:00,"), "{skipped}");
 }

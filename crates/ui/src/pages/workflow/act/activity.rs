@@ -1,5 +1,12 @@
 //! What people can do with one activity of a workflow.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons, once, request_id, span_field};
+use crate::kit::component::{condition, count, execution_failure};
+use crate::kit::listing::{from_hex, to_hex};
+use crate::kit::values::Values;
+use crate::kit::view::{IDENTITY, View, encoded};
+use crate::kit::words::{counted, span, time};
 use axum::http::Uri;
 use axum::response::Response;
 use maud::{Markup, html};
@@ -16,13 +23,6 @@ use proto::temporal::api::workflowservice::v1::{
     RespondActivityTaskCompletedByIdRequest, RespondActivityTaskFailedByIdRequest,
     UpdateActivityExecutionOptionsRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons, once, request_id, span_field};
-use ui_kit::component::{condition, count, execution_failure};
-use ui_kit::listing::{from_hex, to_hex};
-use ui_kit::values::Values;
-use ui_kit::view::{IDENTITY, View, encoded};
-use ui_kit::words::{counted, span, time};
 
 use super::{done, page};
 use crate::pages::action::Action;
@@ -70,7 +70,7 @@ async fn pending(
 }
 
 fn kind(activity: &PendingActivityInfo) -> String {
-    prose::cut(activity.activity_type.as_ref().map_or("activity", |kind| &kind.name), NAME_MAX)
+    text::cut(activity.activity_type.as_ref().map_or("activity", |kind| &kind.name), NAME_MAX)
 }
 
 /// How things stand with the activity now.
@@ -83,7 +83,7 @@ fn now(view: &View, activity: &PendingActivityInfo) -> Markup {
                 span { "the next " (count::until(view, next)) }
             }
             @if let Some(failure) = &activity.last_failure {
-                span { "last error: " (execution_failure::title(sdks::failure::origin(failure))) }
+                span { "last error: " (execution_failure::title(sdk_failures::failure::origin(failure))) }
             }
         }
     }

@@ -1,14 +1,14 @@
 //! Cancel, terminate, pause, resume and delete: one question each, and what it affects.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons, once, request_id};
+use crate::kit::component::{condition, icon, workflows_address};
+use crate::kit::listing::filter::quoted;
+use crate::kit::view::View;
+use crate::kit::words::counted;
 use axum::http::Uri;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons, once, request_id};
-use ui_kit::component::{condition, icon, workflows_address};
-use ui_kit::listing::filter::quoted;
-use ui_kit::view::View;
-use ui_kit::words::counted;
 
 use super::{done, page};
 use crate::pages::action::Action;
@@ -72,7 +72,7 @@ async fn show(
 ) -> Result<Response, Failure> {
     let workflow = Workflow::read(view, target).await?;
     let verb = verb(action);
-    let title = format!("{verb} {}?", prose::cut(&target.id, NAME_MAX));
+    let title = format!("{verb} {}?", text::cut(&target.id, NAME_MAX));
     let form = html! {
         div.cols.main {
             section.flow { (affected(view, &workflow, action)) }
@@ -108,7 +108,7 @@ fn affected(view: &View, workflow: &Workflow, action: Action) -> Markup {
             table.cards {
                 tbody {
                     tr {
-                        td { a.id href=(workflow.target.address(view)) { (prose::cut(&workflow.target.id, NAME_MAX)) } }
+                        td { a.id href=(workflow.target.address(view)) { (text::cut(&workflow.target.id, NAME_MAX)) } }
                         td { (state::state(view, workflow.condition(), workflow.explanation.as_ref(), workflow.close)) }
                         td.all { "started " (view.when(workflow.start)) }
                     }
@@ -145,7 +145,7 @@ fn line(row: &Row<'_>) -> Markup {
     let many = row.steps().len();
     html! {
         tr {
-            td { (icon(kind_icon(step.kind))) " " b { (prose::cut(&step.name, NAME_MAX)) } " " span.soft { (hint(step)) } }
+            td { (icon(kind_icon(step.kind))) " " b { (text::cut(&step.name, NAME_MAX)) } " " span.soft { (hint(step)) } }
             td {
                 @if many > 1 { (counted(many as i64, "time")) } @else {
                     (condition::shown(step.condition))

@@ -1,5 +1,12 @@
 //! Signals, updates and queries: what people can say to the workflow's code, and ask it.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons, once, request_id};
+use crate::kit::component::payload::{empty_figure, small_json, string, text};
+use crate::kit::component::{copy, execution_failure};
+use crate::kit::payloads::AnyMessage;
+use crate::kit::values::Values;
+use crate::kit::view::{View, encoded};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ActionKind, ExplainExecutionRequest};
@@ -12,13 +19,6 @@ use proto::temporal::api::workflowservice::v1::{
     QueryWorkflowRequest, SignalWorkflowExecutionRequest, UpdateWorkflowExecutionRequest,
 };
 use serde_json::Value;
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons, once, request_id};
-use ui_kit::component::payload::{empty_figure, small_json, string, text};
-use ui_kit::component::{copy, execution_failure};
-use ui_kit::payloads::AnyMessage;
-use ui_kit::values::Values;
-use ui_kit::view::{View, encoded};
 
 use super::{done, page};
 use crate::pages::workflow::load;
@@ -31,8 +31,8 @@ const NAMES_MAX: usize = 50;
 /// The field with the event whose arguments the form shows at first.
 const SOURCE: &str = "source";
 /// Every SDK answers these queries.
-const METADATA: &str = sdks::METADATA_QUERY;
-const CALL_STACK: &str = sdks::TRACE_QUERY;
+const METADATA: &str = sdk_failures::METADATA_QUERY;
+const CALL_STACK: &str = sdk_failures::TRACE_QUERY;
 const SILENT: &str =
     "No worker has answered in time. The workers may be busy, or the workflow's code blocks.";
 
@@ -70,7 +70,9 @@ async fn earlier(view: &View, target: &Target, kind: Kind) -> Vec<Earlier> {
     let events = load::events(view, &target.execution(), info.history_length, &info).await;
     let events = events.unwrap_or_default();
     let read = |attributes| match (attributes, kind) {
-        (Attributes::WorkflowExecutionSignaledEventAttributes(signal), Kind::Signal) => {
+        (Attributes::WorkflowExecutionSignaledEventAttributes(signal), Kind::Signal)
+            if signal.signal_name != sdk_failures::small::WAKE_SIGNAL =>
+        {
             Some((signal.signal_name, signal.input.unwrap_or_default().payloads))
         }
         (Attributes::WorkflowExecutionUpdateAcceptedEventAttributes(accepted), Kind::Update) => {
@@ -128,7 +130,7 @@ async fn form(view: &View, target: &Target, kind: Kind, mut typed: Typed) -> Res
     let name = typed.get("name");
     let (word, list) = (kind.word(), kind.list());
     let received =
-        names.iter().map(|name| prose::cut(name, NAME_MAX)).collect::<Vec<_>>().join(", ");
+        names.iter().map(|name| text::cut(name, NAME_MAX)).collect::<Vec<_>>().join(", ");
     let received = if names.is_empty() { received } else { format!("Received before: {received}") };
     let (article, effect) = match kind {
         Kind::Signal => (
@@ -144,7 +146,7 @@ async fn form(view: &View, target: &Target, kind: Kind, mut typed: Typed) -> Res
         form.cols.main method="post" {
             div.flow {
                 @if !typed.has("input") && !source.is_empty() {
-                    p.soft { "The arguments are those of the last " code { (prose::cut(name, NAME_MAX)) } "." }
+                    p.soft { "The arguments are those of the last " code { (text::cut(name, NAME_MAX)) } "." }
                 }
                 (typed.arguments(&source))
             }
@@ -282,7 +284,7 @@ impl Metadata {
             let named = definitions.map(|definition| {
                 (
                     string(&definition["name"]),
-                    prose::cut(&string(&definition["description"]), NAME_MAX),
+                    text::cut(&string(&definition["description"]), NAME_MAX),
                 )
             });
             // A handler that takes every name has none.
@@ -314,7 +316,7 @@ pub(super) async fn query(view: View, target: Target, values: Values) -> Respons
     let is_asked = is_asked && typed.is_fine();
     let (mut metadata, mut answer) = (Vec::new(), None);
     if let Some(queue) = queue_without_worker(&view, &target).await {
-        let queue = prose::cut(&queue, NAME_MAX);
+        let queue = text::cut(&queue, NAME_MAX);
         typed.wrong("", format!("No worker polls the task queue {queue}, so nobody can answer."));
     } else {
         let named = async {
@@ -358,7 +360,7 @@ pub(super) async fn query(view: View, target: Target, values: Values) -> Respons
             (buttons("", "Ask", &target.address(&view)))
         }
     };
-    page(&view, Some(&target), &prose::cut(title, NAME_MAX), &effect, &typed, &form).await
+    page(&view, Some(&target), &text::cut(title, NAME_MAX), &effect, &typed, &form).await
 }
 
 /// The part that the page of the workflow shows, too.
@@ -369,14 +371,14 @@ fn section(page: &str, metadata: &Metadata) -> Markup {
             p.row {
                 @for (name, description) in &metadata.queries {
                     a.btn href=(Values::of([("name", &name[..])]).after(page)) title=(description) {
-                        (prose::cut(name, NAME_MAX))
+                        (text::cut(name, NAME_MAX))
                     }
                 }
                 a.btn href={ (page) "?name=" (CALL_STACK) } { "Call stack" }
                 a.btn href=(page) { "Ask the workflow…" }
             }
             @if !metadata.details.is_empty() {
-                figure.pad { figcaption { b { "Current details" } } pre { (prose::cut(&metadata.details, DETAILS_MAX)) } }
+                figure.pad { figcaption { b { "Current details" } } pre { (text::cut(&metadata.details, DETAILS_MAX)) } }
             }
         }
     }
@@ -385,14 +387,14 @@ fn section(page: &str, metadata: &Metadata) -> Markup {
 fn answered(view: &View, name: &str, answer: &[Payload]) -> Markup {
     let note = format!("answered at {}", view.when(view.now));
     let Some(payload) = answer.first() else {
-        return empty_figure(&prose::cut(name, NAME_MAX), &note, "It answered nothing.");
+        return empty_figure(&text::cut(name, NAME_MAX), &note, "It answered nothing.");
     };
     // Call stacks are strings with line ends; as JSON nobody could read them.
     let text = string(payload).or_else(|| text(payload).map(ToOwned::to_owned)).unwrap_or_default();
-    let text = prose::cut(&text, ANSWER_MAX);
+    let text = text::cut(&text, ANSWER_MAX);
     html! {
         figure id="answer" {
-            figcaption { b { (prose::cut(name, NAME_MAX)) } " " (note) " " (copy(&text, "answer")) }
+            figcaption { b { (text::cut(name, NAME_MAX)) } " " (note) " " (copy(&text, "answer")) }
             pre { (text) }
         }
     }

@@ -7,11 +7,11 @@ mod options;
 mod reset;
 mod start;
 
+use crate::kit::account::{READ, WRITE};
+use crate::kit::component::form::Typed;
+use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
-use ui_kit::account::{READ, WRITE};
-use ui_kit::component::form::Typed;
-use ui_kit::view::View;
 
 use super::target::Target;
 use crate::frame::{Page, Place};
@@ -56,7 +56,7 @@ async fn page(
     let main = html! {
         p.crumb {
             a href=(view.link(["workflows"])) { "Workflows" }
-            @if let Some(target) = target { " / " a.id href=(target.address(view)) { (prose::cut(&target.id, ID_MAX)) } }
+            @if let Some(target) = target { " / " a.id href=(target.address(view)) { (text::cut(&target.id, ID_MAX)) } }
         }
         h1 { (title) }
         (typed.problem())

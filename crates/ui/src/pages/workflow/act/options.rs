@@ -1,5 +1,8 @@
 //! Changes which build of the workers runs a workflow, and its priority.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, buttons};
+use crate::kit::view::View;
 use axum::response::Response;
 use maud::html;
 use proto::FieldMask;
@@ -14,9 +17,6 @@ use proto::temporal::api::workflow::v1::{
 use proto::temporal::api::workflowservice::v1::{
     DescribeWorkerDeploymentRequest, UpdateWorkflowExecutionOptionsRequest,
 };
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, buttons};
-use ui_kit::view::View;
 
 use super::{done, page};
 use crate::pages::workflow::load;

@@ -1,17 +1,17 @@
 //! Reset: a new run begins with what happened before a step, and goes on from there.
 
+use crate::kit::api::Failure;
+use crate::kit::component::form::{Typed, once, request_id};
+use crate::kit::component::payload::{first_value, inline, text};
+use crate::kit::component::{execution_failure, icon, st, style};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use crate::kit::words::counted;
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::enums::v1::{EventType, ResetReapplyExcludeType as Exclude};
 use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
-use ui_kit::api::Failure;
-use ui_kit::component::form::{Typed, once, request_id};
-use ui_kit::component::payload::{first_value, inline, text};
-use ui_kit::component::{execution_failure, icon, look, st};
-use ui_kit::values::Values;
-use ui_kit::view::View;
-use ui_kit::words::counted;
 
 use super::{done, page};
 use crate::pages::workflow::steps::{Kind, Step, steps};
@@ -182,8 +182,8 @@ fn rows(view: &View, point: &Point<'_>, chosen: i64) -> Markup {
         }
         @for (index, step) in point.steps.iter().enumerate() {
             tr aria-selected=[(point.event_id == chosen).then_some("true")] {
-                td { @if index == 0 { (radio(point.event_id, chosen, &prose::cut(&step.name, TEXT_MAX))) } }
-                td { b { (prose::cut(&step.name, TEXT_MAX)) } " " span.soft { (hint(step)) } }
+                td { @if index == 0 { (radio(point.event_id, chosen, &text::cut(&step.name, TEXT_MAX))) } }
+                td { b { (text::cut(&step.name, TEXT_MAX)) } " " span.soft { (hint(step)) } }
                 td { (outcome(step)) }
                 td.nw { (view.when(step.start)) }
                 td {
@@ -199,12 +199,12 @@ fn rows(view: &View, point: &Point<'_>, chosen: i64) -> Markup {
 }
 
 fn outcome(step: &Step<'_>) -> Markup {
-    let look = look(step.condition);
+    let style = style(step.condition);
     let failure = step.failure.filter(|_| step.condition != Condition::Completed);
     let cause = failure.map(|failure| execution_failure::kind(execution_failure::root(failure)));
     let value = step.result.first().and_then(text).and_then(first_value).map(ToOwned::to_owned);
-    let word = cause.or(value).unwrap_or_else(|| look.word.to_owned());
-    st(&look, prose::cut(&word, TEXT_MAX))
+    let word = cause.or(value).unwrap_or_else(|| style.word.to_owned());
+    st(&style, text::cut(&word, TEXT_MAX))
 }
 
 /// What runs again, in a sentence.
@@ -218,12 +218,12 @@ fn summary(steps: &[Step<'_>], event_id: i64) -> Markup {
             @match again.as_slice() {
                 [] => "No step runs again, only the workflow's code.",
                 [step] => {
-                    b { (prose::cut(&step.name, TEXT_MAX)) } " runs again"
+                    b { (text::cut(&step.name, TEXT_MAX)) } " runs again"
                     @if let Some(input) = step.input.first() { " with " (inline(input, 2 * TEXT_MAX)) }
                     ". Then the workflow's code continues."
                 },
                 [first, ..] => {
-                    b { (prose::cut(&first.name, TEXT_MAX)) } " and " (counted((again.len() - 1) as i64, "more step"))
+                    b { (text::cut(&first.name, TEXT_MAX)) } " and " (counted((again.len() - 1) as i64, "more step"))
                     " can run again, if the code starts them again."
                 },
             }

@@ -1,5 +1,10 @@
 //! Starts a workflow: a new one, or one like another.
 
+use crate::kit::api::Failure;
+use crate::kit::component::coloured_icon;
+use crate::kit::component::form::{Typed, buttons, once, request_id, span_field};
+use crate::kit::view::View;
+use crate::kit::words::counted;
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::temporal::api::common::v1::{Payload, WorkflowType};
@@ -8,11 +13,6 @@ use proto::temporal::api::history::v1::WorkflowExecutionStartedEventAttributes;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
-use ui_kit::api::Failure;
-use ui_kit::component::coloured_icon;
-use ui_kit::component::form::{Typed, buttons, once, request_id, span_field};
-use ui_kit::view::View;
-use ui_kit::words::counted;
 
 use super::{done, page};
 use crate::pages::workflow::load;
@@ -121,7 +121,7 @@ fn effect(view: &View, source: &Source) -> Markup {
     html! {
         @match &source.target {
             Some(target) => p.note {
-                "Everything is filled in from " a.id href=(target.address(view)) { (prose::cut(&target.id, NAME_MAX)) }
+                "Everything is filled in from " a.id href=(target.address(view)) { (text::cut(&target.id, NAME_MAX)) }
                 ". Every step runs again, also those that were completed. To keep them, "
                 a href=(target.page(view, ["reset"])) { "reset it instead" } "."
             },
@@ -145,7 +145,7 @@ async fn open_run(view: &View, id: &str) -> Option<Target> {
 fn replace(view: &View, running: &Target, back: &str) -> Markup {
     html! {
         p.note.is-bad {
-            b { a.id href=(running.address(view)) { (prose::cut(&running.id, NAME_MAX)) } " is still running." }
+            b { a.id href=(running.address(view)) { (text::cut(&running.id, NAME_MAX)) } " is still running." }
             " Write another id above, or replace the open run. Then it stops immediately and cannot clean up."
             " This cannot be undone."
         }

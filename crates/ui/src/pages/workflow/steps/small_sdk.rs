@@ -1,21 +1,23 @@
 //! The steps of the small SDK. All markers and retry timers of a call are one step.
 
+use crate::kit::words::time;
 use jiff::Timestamp;
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionResponse;
-use sdks::step::{State, Steps};
-use ui_kit::words::time;
+use sdk_failures::step::{State, Steps};
 
 use super::{Kind, Recorded, STUCK_ATTEMPTS, Step};
 
-/// Whether an event is the timer of a step's retry, or a heartbeat. Neither has a place of its own on the time axis.
-pub(super) fn is_part_of_step(event: &HistoryEvent, recorded: &Steps<'_>) -> bool {
+/// Whether an event is the timer of a step's retry, a heartbeat, or internal to the SDK.
+/// None has a place of its own on the time axis.
+pub(super) fn is_hidden(event: &HistoryEvent, recorded: &Steps<'_>) -> bool {
     match &event.attributes {
         Some(Attributes::TimerStartedEventAttributes(timer)) => {
             recorded.of_timer(&timer.timer_id).is_some()
         }
+        _ if sdk_failures::small::is_internal(event) => true,
         _ => recorded.heartbeats.binary_search(&event.event_id).is_ok(),
     }
 }
@@ -35,7 +37,7 @@ pub(super) fn steps<'a>(
     let first = events.first().filter(|event| event.event_id == 1);
     let earliest = first.and_then(|event| time(event.event_time.as_ref())).unwrap_or_default();
     let at = |millis| Timestamp::from_millisecond(millis).unwrap_or_default().max(earliest);
-    let step = |step: sdks::step::Step<'a>| {
+    let step = |step: sdk_failures::step::Step<'a>| {
         let (last, is_open) = (step.last, step.is_open());
         let condition = match step.state {
             State::Running if is_interrupted && !is_closed => Condition::Waiting,

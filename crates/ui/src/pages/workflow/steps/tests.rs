@@ -185,7 +185,7 @@ fn a_page_always_has_failed_and_pending_steps() {
 #[test]
 fn a_step_of_the_small_sdk_is_one_row_without_its_timers_and_heartbeats() {
     let marker = |event_id, facts: &str| {
-        let payloads = vec![ui_kit::component::payload::json(format!("{{{facts}}}"))];
+        let payloads = vec![crate::kit::component::payload::json(format!("{{{facts}}}"))];
         let details = [("step".to_owned(), Payloads { payloads })].into();
         let marker_name = "steadfast-step".to_owned();
         event(

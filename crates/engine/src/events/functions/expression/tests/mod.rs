@@ -58,7 +58,7 @@ fn mistakes_are_named() {
         (&deep, "levels"),
         (&brackets, "is not valid"),
     ] {
-        let error = Expression::compile(text, Variables::Event).unwrap_err();
+        let error = Expression::compile(text, Variables::Event).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
@@ -80,7 +80,7 @@ fn a_condition_says_why_it_has_not_matched() {
         ("event.name.matches('[a')", "a class is not closed"),
         ("event.name.matches('a{999}') != true", "is too large"),
     ] {
-        let error = compile(text).matches(&event(), &mut Work::default()).unwrap_err();
+        let error = compile(text).matches(&event(), &mut Work::default()).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
     let is_ordinary = compile("event.data.none.startsWith('a')");
@@ -151,7 +151,7 @@ fn costly_expressions_use_up_their_work_and_fail() {
         &format!("{0} == {0}", doubled("{1: a, 2: a}")),
     ] {
         let mut work = Work::default();
-        let error = compile(text).value(&event, &mut work).unwrap_err();
+        let error = compile(text).value(&event, &mut work).unwrap_err().to_string();
         assert!(error.contains("too much data"), "{error}");
         assert_eq!(work.amount(), 8 << 20, "{text}");
     }
@@ -188,7 +188,7 @@ fn a_pattern_costs_its_compiled_size_each_time() {
     let repeated = ["event.short.matches('a{400}b')"; 3].join("||");
     let in_a_loop = format!("[{}].exists(n, 'a'.matches('a{{400}}b'))", ["1"; 100].join(","));
     for text in ["event.text.matches('a{400}b')", &repeated, &in_a_loop] {
-        assert!(run(text).unwrap_err().contains("too much data"), "{text}");
+        assert!(run(text).unwrap_err().to_string().contains("too much data"), "{text}");
     }
 }
 

@@ -24,8 +24,9 @@ use crate::values::earlier_starts::{self, EarlierStart};
 use crate::values::ids::Now;
 use crate::values::rejection::Rejection;
 use crate::workflows::workflow::command::json_string;
+use crate::workflows::workflow::cron::hand_over;
 use crate::workflows::workflow::input::UpdateWorkflow;
-use crate::workflows::workflow::record::TakenRequest;
+use crate::workflows::workflow::record::{CronLog, TakenRequest};
 use crate::workflows::workflow::state::{FirstTask, State};
 use crate::workflows::workflow::step::{Extras, Step};
 use crate::workflows::workflow::transition::{NewRun, Transition};
@@ -99,6 +100,8 @@ pub(super) struct StartParts {
     pub(super) taken_requests: Vec<TakenRequest>,
     /// The earlier starts of this workflow id, including the start of the current run's chain.
     pub(super) earlier_starts: Vec<EarlierStart>,
+    /// That of the cron which this one replaces.
+    pub(super) cron: Option<Box<CronLog>>,
 }
 
 /// Starts a run, uses the current one, or refuses because of it.
@@ -216,6 +219,7 @@ impl StartParts {
             reuse,
             taken_requests: Vec::new(),
             earlier_starts: Vec::new(),
+            cron: None,
         }
     }
 
@@ -233,6 +237,9 @@ impl StartParts {
         self.taken_requests = taken_requests::for_next_chain(state);
         self.earlier_starts =
             earlier_starts::for_next(own_start(state), &state.core.start.earlier_starts, now.time);
+        if !self.start.cron_schedule.is_empty() {
+            self.cron = hand_over::of_replaced(state, &self.start.cron_schedule, now.time);
+        }
     }
 
     /// Whether a new run is allowed. Checked before any run is opened or closed.
@@ -377,7 +384,9 @@ fn seen_before(state: &State, parts: &StartParts) -> Option<StartReply> {
     if child.is_some_and(|child| is_asked_for_by(state, child)) {
         return Some(first_of_chain(state, &parts.start.request_id));
     }
-    if parts.watcher.is_some() && state.core.start.watcher == parts.watcher {
+    if let (Some(own), Some(new)) = (&state.core.start.watcher, &parts.watcher)
+        && (&own.id, &own.run_id, own.number) == (&new.id, &new.run_id, new.number)
+    {
         return Some(first_of_chain(state, &parts.start.request_id));
     }
     let request_id = parts.start.request_id.as_str();
@@ -523,8 +532,7 @@ fn attach(step: &mut Step<'_>, parts: StartParts) -> Result<Reply, Rejection> {
 
 /// Whether a run that has not begun waits for its cron's time or for a retry. A signal does not end these delays.
 fn waits_for_its_time(state: &State) -> bool {
-    let start = &state.core.start.attributes;
-    !start.cron_schedule.is_empty() || start.initiator == Initiator::Retry as i32
+    state.has_cron() || state.core.start.attributes.initiator == Initiator::Retry as i32
 }
 
 /// Ends the current run to make room for another (docs/reference/behaviour.md#workflow-id-policies).

@@ -17,6 +17,7 @@ use crate::routing::matching::WorkerId;
 use crate::values::ids::Now;
 use crate::values::time::{Timestamp, duration, wire};
 use crate::workflows::workflow::client::{signal, update};
+use crate::workflows::workflow::cron::hand_over::move_on;
 use crate::workflows::workflow::open::Opening;
 use crate::workflows::workflow::{open, started_task};
 
@@ -54,6 +55,7 @@ pub(super) fn open(
         taken_updates: Vec::new(),
         earlier_starts: parts.earlier_starts,
         cron_start: None,
+        cron: parts.cron.map(|log| move_on(log, &request.cron_schedule, time.after(backoff), time)),
         watcher: parts.watcher,
         attributes: started_attributes(
             request,

@@ -1,0 +1,184 @@
+//! Finds the recurring work that is failing or overdue, and gathers the facts that explain one piece of it.
+
+use std::cmp::Reverse;
+
+use engine::explain::ExplainContext;
+use engine::explain::recurring::{CRONTAB_QUEUE_PREFIX, Recurring};
+use engine::jobs::api::{JobKey, Queue};
+use engine::values::recurring::overdue_time;
+use engine::values::time::Timestamp;
+use proto::steadfast::api::v1::{
+    DescribeRecurringWorkRequest, Explanation, RecurringKey, RecurringKind, RecurringRun,
+    RecurringWork,
+};
+use tonic::Code;
+
+use super::context::Diagnosis;
+use super::problem_search::{Listed, Problems};
+use crate::WireError;
+use crate::api::{DescribeScheduleRequest, DescribeScheduleResponse};
+use crate::own_call::call;
+use crate::recurring::job_schedulers::is_stand_in;
+use crate::recurring::pages::Pages;
+
+/// How many schedules and schedulers the explanation of a queue names.
+const OF_QUEUE_MAX: usize = 5;
+
+impl Diagnosis<'_> {
+    /// The present on the clock of its due times. Jobs have the server's time, and all others that of the wall clock.
+    fn time_of(self, kind: RecurringKind) -> Timestamp {
+        let clock = &self.frontend.node.clock;
+        if kind == RecurringKind::JobScheduler { clock.now() } else { clock.read().wall() }
+    }
+
+    /// A row for each one, however many there are. What is failing comes first, and then the newest problem.
+    pub(super) async fn recurring_problems(self, now: Timestamp) -> Result<Problems, WireError> {
+        let mut problems = Problems { is_complete: true, ..Problems::default() };
+        let mut failure = None;
+        for kind in RecurringKind::ALL {
+            let added = self.add_problems_of(kind, now, &mut problems).await;
+            failure = failure.or(added.err());
+        }
+        problems.is_complete &= failure.is_none();
+        match failure {
+            None => {}
+            Some(error) if problems.listed.is_empty() => return Err(error),
+            // One kind that cannot be read must not hide the others.
+            Some(_) => problems.changes_at = Some(now),
+        }
+        problems
+            .listed
+            .sort_by_key(|it| Reverse((it.problem.level, it.problem.since.map(|at| at.seconds))));
+        Ok(problems)
+    }
+
+    async fn add_problems_of(
+        self,
+        kind: RecurringKind,
+        now: Timestamp,
+        problems: &mut Problems,
+    ) -> Result<(), WireError> {
+        let (mut pages, time) = (Pages::with_problems(kind), self.time_of(kind));
+        while let Some(page) = pages.read(self.frontend, self.namespace).await? {
+            for work in page {
+                problems.is_complete &= !work.key.as_ref().is_some_and(is_stand_in);
+                // Work becomes overdue without a write.
+                let ahead = work.health.as_ref().and_then(overdue_time).filter(|at| *at > time);
+                let changes_at = ahead.map(|at| now.after(at.since(time)));
+                problems.changes_at = problems.changes_at.into_iter().chain(changes_at).min();
+                let state = work.state();
+                let Some(problem) = Recurring::of(work, time).problem() else { continue };
+                // As with the types of workflows, a flood of one kind and state then hides no other.
+                let workflow_type = format!("{} {}", state.word(), kind.noun());
+                problems.listed.push(Listed { workflow_type, problem });
+            }
+        }
+        Ok(())
+    }
+
+    /// Explains recurring work of any node, after its open run. `asks` allows queries to the code of that run.
+    pub(crate) async fn recurring(
+        self,
+        key: &RecurringKey,
+        server: &ExplainContext,
+        asks: bool,
+    ) -> Result<Explanation, WireError> {
+        let work = self.recurring_work(key.clone()).await?;
+        let work =
+            work.ok_or_else(|| WireError::not_found(format!("{} not found", key.kind().noun())))?;
+        let may_be_used_up = key.kind() == RecurringKind::Schedule && work.next_times.is_empty();
+        let mut facts = Recurring::of(work, self.time_of(key.kind()));
+        facts.is_used_up = may_be_used_up && self.is_used_up(&key.id).await?;
+        facts.has_no_runner = self.has_no_runner(key).await;
+        if let Some(run) = &facts.open_run {
+            facts.of_open_run = self.of_open_run(key.kind(), run, server, asks).await;
+        }
+        Ok(facts.explain(server))
+    }
+
+    /// Adds to the explanation of a workflow or a function what is known of its cron.
+    pub(crate) async fn with_cron(
+        self,
+        kind: RecurringKind,
+        id: &str,
+        why: Explanation,
+    ) -> Result<Explanation, WireError> {
+        Ok(match self.recurring_work(RecurringKey::new(kind, id)).await? {
+            Some(work) => Recurring::of(work, self.time_of(kind)).add_to(why),
+            None => why,
+        })
+    }
+
+    /// The first schedulers and schedules of a queue that are failing or overdue.
+    pub(super) async fn recurring_in(self, queue: &Queue) -> Result<Vec<Recurring>, WireError> {
+        let mut found = Vec::new();
+        let schedulers = (queue.schedulers > 0).then_some(RecurringKind::JobScheduler);
+        for kind in schedulers.into_iter().chain([RecurringKind::Schedule]) {
+            let (mut pages, time) = (Pages::with_problems(kind), self.time_of(kind));
+            while found.len() < OF_QUEUE_MAX
+                && let Some(mut page) = pages.read(self.frontend, self.namespace).await?
+            {
+                page.retain(|work| work.state().is_problem());
+                let troubled = page.into_iter().map(|work| Recurring::of(work, time));
+                found.extend(troubled.filter(|it| it.concerns_queue(&queue.name)));
+            }
+        }
+        found.truncate(OF_QUEUE_MAX);
+        Ok(found)
+    }
+
+    async fn recurring_work(self, key: RecurringKey) -> Result<Option<RecurringWork>, WireError> {
+        let request = DescribeRecurringWorkRequest {
+            namespace: self.namespace.name.to_string(),
+            key: Some(key),
+        };
+        match call(self.frontend, request).await {
+            Err(error) if error.code == Code::NotFound => Ok(None),
+            described => Ok(described?.work),
+        }
+    }
+
+    async fn schedule(self, id: &str) -> Result<DescribeScheduleResponse, WireError> {
+        let namespace = self.namespace.name.to_string();
+        call(self.frontend, DescribeScheduleRequest { namespace, schedule_id: id.to_owned() }).await
+    }
+
+    async fn is_used_up(self, schedule_id: &str) -> Result<bool, WireError> {
+        let described = self.schedule(schedule_id).await?;
+        let state = described.schedule.and_then(|schedule| schedule.state).unwrap_or_default();
+        Ok(state.limited_actions && state.remaining_actions <= 0)
+    }
+
+    /// The explanation does without this fact if it cannot be read.
+    async fn has_no_runner(self, key: &RecurringKey) -> bool {
+        // The id of a crontab's line is `CRONTAB.NAME`.
+        if key.kind() != RecurringKind::Schedule || !key.id.contains('.') {
+            return false;
+        }
+        let Some(crontab) = self.schedule(&key.id).await.ok().and_then(|it| it.crontab()) else {
+            return false;
+        };
+        let runners = self.connected_workers(&format!("{CRONTAB_QUEUE_PREFIX}{crontab}")).await;
+        runners.is_some_and(|runners| runners.count == 0)
+    }
+
+    /// The explanation does without a run that cannot be read.
+    async fn of_open_run(
+        self,
+        kind: RecurringKind,
+        run: &RecurringRun,
+        server: &ExplainContext,
+        asks: bool,
+    ) -> Option<Explanation> {
+        match (kind, run.job_queue.as_str()) {
+            (RecurringKind::CronFunction, _) => self.explained_run(&run.id).await,
+            // The run may have continued as new: the question is how things stand now.
+            (_, "") => {
+                self.workflows(vec![(run.id.as_str(), None, asks)], server, 1).await.pop()?.ok()
+            }
+            (_, queue) => {
+                self.job(&JobKey { queue: queue.to_owned(), id: run.id.clone() }, server).await.ok()
+            }
+        }
+    }
+}

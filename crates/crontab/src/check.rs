@@ -1,0 +1,119 @@
+//! `--check`: each line in words with its next times, and all mistakes.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, Zoned};
+use serde::{Serialize, Serializer};
+
+use crate::error::Error;
+use crate::line::Line;
+use crate::source::{Source, obstacles};
+use crate::syntax::{Parsed, Remark};
+
+/// As text, it has only the lines that are right.
+#[derive(Debug, Serialize)]
+pub struct Report {
+    lines: Vec<Described>,
+    errors: Vec<Remark>,
+    warnings: Vec<Remark>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Described {
+    line: usize,
+    times: String,
+    time_zone: String,
+    when: String,
+    #[serde(serialize_with = "in_utc")]
+    next_times: Vec<Zoned>,
+    user: Option<String>,
+    command: String,
+    input: String,
+    options: BTreeMap<String, String>,
+}
+
+fn in_utc<S: Serializer>(all: &[Zoned], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(all.iter().map(|time| time.timestamp().to_string()))
+}
+
+/// # Errors
+/// The file cannot be read. Wrong lines are in the report.
+pub fn check(source: &Source, after: Timestamp, count: usize) -> Result<Report, Error> {
+    let (Parsed { lines, errors, mut warnings, .. }, zone) = source.parse()?;
+    // The file may be meant for another machine.
+    warnings.extend(obstacles(&lines));
+    let mut report = Report { lines: Vec::new(), errors, warnings };
+    let after_ns = i64::try_from(after.as_nanosecond().max(0)).unwrap_or(i64::MAX);
+    for line in &lines {
+        let described = describe(line, &zone, after_ns, count);
+        if count > 0 && described.next_times.is_empty() && !line.is_for_start() {
+            let message = "these times never come".to_owned();
+            report.warnings.push(Remark { line: line.number, message });
+        }
+        report.lines.push(described);
+    }
+    report.warnings.sort_by_key(|warning| warning.line);
+    Ok(report)
+}
+
+fn describe(line: &Line, default_zone: &str, after_ns: i64, count: usize) -> Described {
+    let name = line.zone.as_deref().unwrap_or(default_zone);
+    let zone = TimeZone::get(name).unwrap_or(TimeZone::UTC);
+    let zoned = |ns: i64| Some(Timestamp::from_nanosecond(ns.into()).ok()?.to_zoned(zone.clone()));
+    let cron = line.cron(default_zone).ok();
+    let next = cron.iter().flat_map(|cron| cron.times_after(after_ns));
+    Described {
+        line: line.number,
+        times: line.times.clone(),
+        time_zone: name.to_owned(),
+        when: cron.as_ref().map_or_else(|| "when the runner starts".to_owned(), |it| it.when()),
+        next_times: next.take(count).filter_map(zoned).collect(),
+        user: line.user.clone(),
+        command: line.text.clone(),
+        input: line.input.clone(),
+        options: line.options.written.clone(),
+    }
+}
+
+impl Report {
+    pub fn has_errors(&self) -> bool {
+        !self.errors.is_empty()
+    }
+
+    /// A line of text for each warning and each error.
+    pub fn remarks(&self, source: &Source) -> Vec<String> {
+        let warnings = self.warnings.iter().map(|it| format!("warning: {}", source.locate(it)));
+        let errors = self.errors.iter().map(|it| format!("error: {}", source.locate(it)));
+        warnings.chain(errors).collect()
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for line in &self.lines {
+            writeln!(out, "line {}: {}\n  command  {}", line.line, line.when, line.command)?;
+            if !line.input.is_empty() {
+                writeln!(out, "  input    {:?}", line.input)?;
+            }
+            if let Some(user) = &line.user {
+                writeln!(out, "  user     {user}")?;
+            }
+            if !line.options.is_empty() {
+                let options = line.options.iter().map(|(name, value)| format!("{name}={value}"));
+                writeln!(out, "  options  {}", Vec::from_iter(options).join(" "))?;
+            }
+            for (index, time) in line.next_times.iter().enumerate() {
+                let label = if index == 0 { "next" } else { "" };
+                writeln!(out, "  {label:8} {}", time.strftime("%a %Y-%m-%d %H:%M:%S %Z"))?;
+            }
+            writeln!(out)?;
+        }
+        match self.has_errors() {
+            true => Ok(()),
+            false => writeln!(out, "{}, no mistakes", text::counted(self.lines.len(), "line")),
+        }
+    }
+}

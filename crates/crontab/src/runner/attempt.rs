@@ -1,0 +1,262 @@
+//! One attempt of a job: wait until its line is free, run the command, send the log, and report the end.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use proto::steadfast::jobs::v1::operation::Kind;
+use proto::steadfast::jobs::v1::{
+    Complete, Fail, Job, JobId, Log, Postpone, Refusal, Release, outcome,
+};
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::command::{Command, Stop};
+use super::link::LineState;
+use super::lock::{LOCK, Lock};
+use super::output::{Output, own_line};
+use super::pid_file::{AttemptId, Claim, PidFile, Record};
+use super::process::{End, Process};
+use super::session::{Identity, POLL_EVERY};
+use super::worker::Worker;
+
+pub(super) const STOPPED: &str = "the runner stops";
+const LOCK_LOST: &str = "the runner has lost the job's lock";
+/// A job that cannot run here comes again, perhaps to another machine. Each pause is a second longer, up to this.
+const POSTPONE_SECONDS_MAX: u32 = 30;
+/// After this many starts, the job of a dead runner is left to stall, which the server counts. Its command may kill the runner.
+const FREE_STARTS: u32 = 10;
+/// How long a runner that stops waits for the server to take the rest of a log, and then the report.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+const LOG_EVERY: Duration = Duration::from_millis(200);
+/// An entry of the log takes no further line at this size. The server stores a row for each entry.
+const ENTRY_BYTES: usize = 8000;
+
+pub(super) async fn run(worker: Arc<Worker>, job: Job, lock: Lock) {
+    let attempt = Attempt { worker: &worker, job: &job, lock };
+    let turn = tokio::select! {
+        biased;
+        () = attempt.lock.lost() => return,
+        () = Stop::AfterCommands.asked(&worker.stop) => {
+            let (id, token) = (job.id.clone(), Some(attempt.lock.token()));
+            Err(Box::new(Kind::Release(Release { id, token, untouched: true })))
+        }
+        turn = attempt.await_turn() => turn,
+    };
+    match turn {
+        Ok(turn) => attempt.carry_out(turn).await,
+        Err(report) => {
+            drop(attempt);
+            with_stop_timeout(&worker, worker.reports.send(*report)).await;
+        }
+    }
+}
+
+/// Reports the job of a runner that has died on this machine, so that it need not wait for the end of its lock.
+pub(super) async fn recover(worker: Arc<Worker>, file: PidFile) {
+    if let Some(record) = file.abandoned().await
+        && (record.end.is_some() || record.starts <= FREE_STARTS)
+    {
+        let end = record.end.unwrap_or(End::Interrupted(STOPPED.to_owned()));
+        report(&worker, &file, &record.attempt.job, record.token, end).await;
+    }
+}
+
+struct Attempt<'a> {
+    worker: &'a Arc<Worker>,
+    job: &'a Job,
+    lock: Lock,
+}
+
+/// The right to run a line.
+struct Turn {
+    command: Command,
+    place: OwnedSemaphorePermit,
+    file: PidFile,
+    claim: Claim,
+}
+
+impl Attempt<'_> {
+    /// The error is the report about a job that does not run here now.
+    async fn await_turn(&self) -> Result<Turn, Box<Kind>> {
+        let (worker, job, began) = (self.worker, self.job, Instant::now());
+        loop {
+            self.lock.settled().await;
+            let command = worker.commands.borrow().get(&job.name).cloned();
+            let Some(command) = command else { return Err(Box::new(self.without_line().await)) };
+            let file = worker.pid_files.of_line(&job.name, command.may_overlap.then_some(&*job.id));
+            if let Some(place) = worker.place(&job.name, &command)
+                && let Some(claim) = file.claim(&AttemptId::of(job)).await
+                && self.lock.is_certain()
+            {
+                return Ok(Turn { command, place, file, claim });
+            }
+            if command.may_overlap || began.elapsed() > LOCK {
+                return Err(Box::new(self.postpone("an earlier command of this line still runs")));
+            }
+            sleep(POLL_EVERY).await;
+        }
+    }
+
+    async fn without_line(&self) -> Kind {
+        let reason = format!("the crontab of {} has no such line", self.worker.name);
+        // Another machine may have got an edit first. But none has the line of a job that somebody has renamed.
+        if let Some(schedule) = self.job.requester.as_ref().and_then(|it| it.schedule_id.clone())
+            && schedule == self.job.name
+        {
+            match self.worker.link.line_state(schedule).await {
+                LineState::Present => return self.postpone(&reason),
+                LineState::CommentedOut => return self.cancel().await,
+                LineState::Deleted => {}
+            }
+        }
+        let (id, token) = (self.job.id.clone(), Some(self.lock.token()));
+        Kind::Fail(Fail { id, token, error: reason, no_retry: true, ..Fail::default() })
+    }
+
+    /// A failure would raise an alert when the line is back. The report only counts if the server has refused to end the job.
+    async fn cancel(&self) -> Kind {
+        let id = self.job.id.clone();
+        tracing::warn!("the run {id} is dropped, because its line is commented out");
+        self.worker.link.another().call(Kind::Terminate(JobId { id: id.clone() })).await;
+        let delay_ms = 1000 * u64::from(POSTPONE_SECONDS_MAX);
+        Kind::Postpone(Postpone { id, token: Some(self.lock.token()), delay_ms })
+    }
+
+    fn postpone(&self, reason: &str) -> Kind {
+        if self.job.attempts_started.is_power_of_two() {
+            tracing::warn!("{}: waits, because {reason}", self.job.name.escape_debug());
+        }
+        let (id, token) = (self.job.id.clone(), Some(self.lock.token()));
+        if self.job.attempts_started == 1 {
+            let line = own_line(&format!("the run waits, because {reason}"));
+            drop(self.worker.logs.send(Kind::Log(Log { id: id.clone(), line, keep: 0 })));
+        }
+        let delay_ms = 1000 * u64::from(self.job.attempts_started.min(POSTPONE_SECONDS_MAX));
+        Kind::Postpone(Postpone { id, token, delay_ms })
+    }
+
+    async fn carry_out(self, Turn { command, place, file, claim }: Turn) {
+        let (worker, job) = (self.worker, self.job);
+        let mut log = JoinSet::new();
+        let end = if let Some(end) = claim.unreported_end(job) {
+            claim.renew(self.lock.token());
+            end
+        } else {
+            let (began, (output, lines)) = (Instant::now(), Output::new());
+            log.spawn(send_log(Arc::clone(worker), job.id.clone(), job.name.clone(), lines));
+            let end = self.run_command(command, &file, claim, output).await;
+            end.print(&job.name, began.elapsed());
+            end
+        };
+        drop(place);
+        // Whoever sees the end of a run finds its whole log.
+        with_stop_timeout(worker, log.join_next()).await;
+        let token = self.lock.token();
+        drop(self);
+        report(worker, &file, &job.id, token, end).await;
+    }
+
+    async fn run_command(
+        &self,
+        command: Command,
+        file: &PidFile,
+        claim: Claim,
+        output: Output,
+    ) -> End {
+        let (worker, job) = (self.worker, self.job);
+        let process = match Process::prepare(Arc::clone(&worker.host), command).await {
+            Ok(process) => process,
+            Err(error) => return End::Failed(error.to_string()),
+        };
+        let record = Record {
+            attempt: AttemptId::of(job),
+            token: self.lock.token(),
+            runner: worker.host.runner.clone(),
+            watchdog: worker.host.watchdog(),
+            leader: Identity::of(process.session.0),
+            starts: job.attempts_started,
+            end: None,
+        };
+        claim.write(&record);
+        if job.attempts_made > 0 || job.stalled_count > 0 {
+            output.note(&format!("the command runs again, on {}", worker.name));
+        }
+        tracing::info!("{}: started", job.name);
+        let interrupted = async {
+            self.lock.lost().await;
+            LOCK_LOST
+        };
+        let end = process.run(output, interrupted).await;
+        file.update(&Record { end: Some(end.clone()), token: self.lock.token(), ..record }).await;
+        end
+    }
+}
+
+/// Unless the server accepts the end, the file keeps it for the next runner on this machine that gets the job.
+async fn report(worker: &Worker, file: &PidFile, id: &str, token: String, end: End) {
+    let answer = with_stop_timeout(worker, worker.reports.send(report_of(end, id, &token))).await;
+    let outcome = answer.and_then(|answer| answer.ok()?.outcome);
+    if outcome.is_some_and(|outcome| !matches!(outcome, outcome::Kind::Refusal(_))) {
+        file.remove(&token).await;
+    }
+}
+
+fn report_of(end: End, id: &str, token: &str) -> Kind {
+    let (id, token) = (id.to_owned(), Some(token.to_owned()));
+    match end {
+        End::Succeeded => Kind::Complete(Complete { id, token, ..Complete::default() }),
+        End::Failed(error) => Kind::Fail(Fail { id, token, error, ..Fail::default() }),
+        End::TimedOut(error) => {
+            Kind::Fail(Fail { id, token, error, is_timeout: true, ..Fail::default() })
+        }
+        End::Interrupted(_) => Kind::Release(Release { id, token, untouched: false }),
+    }
+}
+
+async fn send_log(
+    worker: Arc<Worker>,
+    id: String,
+    name: String,
+    mut lines: mpsc::UnboundedReceiver<String>,
+) {
+    let mut has_warned = false;
+    while let Some(mut entry) = lines.recv().await {
+        while entry.len() < ENTRY_BYTES
+            && let Ok(line) = lines.try_recv()
+        {
+            entry.extend(["\n", &line]);
+        }
+        let is_full = entry.len() >= ENTRY_BYTES;
+        let bytes = entry.len() as u64;
+        if let Err(refusal) = append_to_log(&worker, &id, entry).await {
+            let size = text::size(bytes);
+            let loss = format!("the server has refused {size} of output: {}", refusal.message);
+            if !has_warned {
+                tracing::warn!("{name}: {loss}");
+                has_warned = true;
+            }
+            // If the job is gone, the server refuses this too.
+            drop(append_to_log(&worker, &id, own_line(&loss)).await);
+        }
+        if !is_full && !lines.is_closed() {
+            sleep(LOG_EVERY).await;
+        }
+    }
+}
+
+async fn append_to_log(worker: &Worker, id: &str, line: String) -> Result<(), Refusal> {
+    let answer = worker.logs.send(Kind::Log(Log { id: id.to_owned(), line, keep: 0 })).await;
+    match answer.ok().and_then(|answer| answer.outcome) {
+        Some(outcome::Kind::Refusal(refusal)) => Err(refusal),
+        _ => Ok(()),
+    }
+}
+
+/// Waits without a limit, unless the runner stops.
+async fn with_stop_timeout<T>(worker: &Worker, work: impl Future<Output = T>) -> Option<T> {
+    tokio::select! {
+        done = work => Some(done),
+        () = async { Stop::AfterCommands.asked(&worker.stop).await; sleep(STOP_TIMEOUT).await } => None,
+    }
+}

@@ -1,0 +1,183 @@
+//! **The runner takes the jobs of a crontab's lines, and runs their commands.** A job only names a line. Nothing else of it
+//! reaches a command.
+//!
+//! - Towards the server: `attempt` has the steps for one job, `lock` keeps the job, `worker` has what attempts share, and `link`
+//!   sends their operations in batches.
+//! - On the machine: `process` runs a command as its `user`, `output` makes a log of what it prints, and `session` ends all
+//!   of its processes. If the runner is killed, the watchdog of `host` does that. A `pid_file` tells other runners of the command.
+
+mod attempt;
+mod command;
+mod host;
+mod link;
+mod lock;
+mod output;
+mod pid_file;
+mod process;
+mod session;
+mod user;
+mod worker;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use proto::steadfast::jobs::v1::operation::Kind;
+use proto::steadfast::jobs::v1::{EndWait, Job, Take, outcome};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+use uuid::Uuid;
+
+pub(crate) use self::command::{Command, Commands};
+pub use self::command::{Error, Stop};
+pub use self::host::Host;
+pub(crate) use self::host::PATH;
+use self::link::{Link, RETRY};
+use self::lock::{GRACE, LOCK, Lock};
+use self::output::Output;
+use self::pid_file::AttemptId;
+use self::process::Process;
+pub(crate) use self::user::check_user;
+use self::worker::Worker;
+use crate::server::Server;
+
+/// How many jobs a runner has at a time.
+const JOBS_MAX: usize = 1000;
+/// Shorter than a lock. Otherwise the open `take` of a frozen runner would get that runner's jobs again.
+const POLL_MS: u64 = 8000;
+/// A job fails if it loses its runner more often: its command may be what brings the machine down.
+const STALLED_MAX: u32 = 5;
+/// How long a runner that stops waits for a call that only saves time for others.
+const FAREWELL: Duration = Duration::from_secs(1);
+
+pub(crate) struct Runner {
+    pub host: Arc<Host>,
+    pub server: Server,
+    pub queue: String,
+    pub commands: watch::Receiver<Arc<Commands>>,
+    pub stop: watch::Receiver<Stop>,
+}
+
+impl Runner {
+    /// Returns after a stop, when the commands have ended.
+    pub(crate) async fn run(self) {
+        let Self { host, server, queue, commands, stop } = self;
+        let link = Link::new(server, queue);
+        // The tasks in it end with this function.
+        let mut background = JoinSet::new();
+        background.spawn(Arc::clone(&host).supervise_children());
+        let worker = tokio::select! {
+            worker = Worker::start(host, &link, commands, stop.clone(), &mut background) => worker,
+            () = Stop::AfterCommands.asked(&stop) => return,
+        };
+        for file in worker.pid_files.all() {
+            background.spawn(attempt::recover(Arc::clone(&worker), file));
+        }
+        let (attempts, tokens) = (JoinSet::new(), HashMap::new());
+        let mut taker = Taker { worker, link, attempts, tokens, token: new_token() };
+        tokio::select! {
+            biased;
+            () = Stop::AfterCommands.asked(&stop) => {}
+            () = taker.take_jobs() => {}
+        }
+        taker.finish().await;
+    }
+}
+
+struct Taker {
+    worker: Arc<Worker>,
+    link: Link,
+    attempts: JoinSet<()>,
+    /// Gives an attempt its new token, if its lock has run out and this runner has taken the job again.
+    tokens: HashMap<AttemptId, watch::Sender<String>>,
+    /// That of the open `take`.
+    token: String,
+}
+
+impl Taker {
+    async fn take_jobs(&mut self) {
+        loop {
+            while self.attempts.try_join_next().is_some() {}
+            if self.attempts.len() >= JOBS_MAX {
+                self.attempts.join_next().await;
+                continue;
+            }
+            let take = Take {
+                token: self.token.clone(),
+                worker: Some(self.worker.name.clone()),
+                count: (JOBS_MAX - self.attempts.len()) as u32,
+                wait_ms: POLL_MS,
+                lock_ms: LOCK.as_millis() as u64,
+                grace_ms: GRACE.as_millis() as u64,
+                stalled_max: Some(STALLED_MAX),
+                ..Take::default()
+            };
+            match self.link.call(Kind::Take(take)).await {
+                Some(outcome::Kind::Taken(taken)) => {
+                    self.tokens.retain(|_, token| !token.is_closed());
+                    taken.jobs.into_iter().for_each(|job| self.begin(job));
+                }
+                other => {
+                    tracing::warn!("the server gives this runner no jobs: {other:?}");
+                    sleep(10 * RETRY).await;
+                }
+            }
+            self.token = new_token();
+        }
+    }
+
+    fn begin(&mut self, job: Job) {
+        let id = AttemptId::of(&job);
+        if self.tokens.get(&id).is_some_and(|token| token.send(self.token.clone()).is_ok()) {
+            return;
+        }
+        let (sender, token) = watch::channel(self.token.clone());
+        self.tokens.insert(id, sender);
+        let lock = Lock::keep(Arc::clone(&self.worker), job.id.clone(), token);
+        self.attempts.spawn(attempt::run(Arc::clone(&self.worker), job, lock));
+    }
+
+    async fn finish(&mut self) {
+        let end = EndWait { token: self.token.clone(), gives_back: true };
+        let _ = timeout(FAREWELL, self.link.call(Kind::EndWait(end))).await;
+        while self.attempts.try_join_next().is_some() {}
+        if !self.attempts.is_empty() {
+            let commands = text::counted(self.attempts.len(), "command");
+            tracing::info!("waiting for {commands}; a second signal ends all commands");
+        }
+        while self.attempts.join_next().await.is_some() {}
+        let _ = timeout(FAREWELL, self.link.call(self.worker.attendance(true))).await;
+    }
+}
+
+fn new_token() -> String {
+    Uuid::new_v4().to_string()
+}
+
+/// Runs an `@reboot` line, which has no job. Such a command often runs for ever, so the first request to stop ends it.
+pub(crate) async fn run_at_start(
+    host: Arc<Host>,
+    name: String,
+    command: Command,
+    stop: watch::Receiver<Stop>,
+) {
+    let process = match Process::prepare(host, command).await {
+        Ok(process) => process,
+        Err(error) => return tracing::warn!("{name}: {error}"),
+    };
+    let (output, mut lines) = Output::new();
+    let stopped = async {
+        Stop::AfterCommands.asked(&stop).await;
+        attempt::STOPPED
+    };
+    let print = async {
+        while let Some(line) = lines.recv().await {
+            tracing::info!("{name}: {line}");
+        }
+    };
+    let began = Instant::now();
+    tracing::info!("{name}: started");
+    let (end, ()) = tokio::join!(process.run(output, stopped), print);
+    end.print(&name, began.elapsed());
+}

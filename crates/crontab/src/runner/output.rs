@@ -1,0 +1,172 @@
+//! Makes the lines of a log of what a command prints. The beginning goes out at once, and the end when the command has ended.
+//! What lies between them is only counted, so the memory is bounded even if nobody takes the lines.
+
+use std::collections::VecDeque;
+
+use tokio::sync::mpsc;
+
+const HEAD_BYTES: usize = 1_000_000;
+const HEAD_LINES: usize = 10_000;
+const TAIL_BYTES: usize = 64_000;
+const TAIL_LINES: usize = 200;
+/// A longer line is broken.
+const LINE_BYTES: usize = 8000;
+const LAST_WORDS_LINES: usize = 3;
+/// With the exit code, they fit into the part of an error that the list of runs keeps.
+const LAST_WORDS_CHARS: usize = 160;
+
+pub(super) struct Output {
+    log: mpsc::UnboundedSender<String>,
+    sent_bytes: usize,
+    sent_lines: usize,
+    /// A line without its end. After the cut, the latest bytes.
+    unsent: Vec<u8>,
+    dropped_bytes: u64,
+    last_lines: VecDeque<String>,
+}
+
+impl Output {
+    pub(super) fn new() -> (Self, mpsc::UnboundedReceiver<String>) {
+        let (log, lines) = mpsc::unbounded_channel();
+        let (unsent, last_lines) = Default::default();
+        (Self { log, sent_bytes: 0, sent_lines: 0, unsent, dropped_bytes: 0, last_lines }, lines)
+    }
+
+    /// Adds a line of the runner's own.
+    pub(super) fn note(&self, text: &str) {
+        let _ = self.log.send(own_line(text));
+    }
+
+    pub(super) fn push(&mut self, bytes: &[u8]) {
+        self.unsent.extend_from_slice(bytes);
+        let mut start = 0;
+        while !self.is_cut()
+            && let Some(length) = line_length(&self.unsent[start..])
+        {
+            self.send(text_of(&self.unsent[start..start + length]));
+            start += length;
+            if self.is_cut() {
+                let size = text::size(HEAD_BYTES as u64);
+                let lines = text::number(HEAD_LINES as i64);
+                self.note(&format!(
+                    "the output is cut at {size} or {lines} lines; its end follows"
+                ));
+            }
+        }
+        self.unsent.drain(..start);
+        if self.unsent.len() > 4 * TAIL_BYTES {
+            self.keep_only_tail();
+        }
+    }
+
+    /// Sends the rest, and returns the last words as one line.
+    pub(super) fn finish(&mut self) -> String {
+        self.keep_only_tail();
+        let unsent = std::mem::take(&mut self.unsent);
+        let (mut rest, mut lines) = (&*unsent, VecDeque::new());
+        while !rest.is_empty() {
+            let (line, after) = rest.split_at(line_length(rest).unwrap_or(rest.len()));
+            lines.push_back(line);
+            rest = after;
+            if lines.len() > TAIL_LINES {
+                self.dropped_bytes += lines.pop_front().map_or(0, |line| line.len() as u64);
+            }
+        }
+        if self.dropped_bytes > 0 {
+            self.note(&format!("{} of output left out", text::size(self.dropped_bytes)));
+        }
+        lines.into_iter().for_each(|line| self.send(text_of(line)));
+        let words = self.last_lines.make_contiguous().join(" | ").replace(char::is_control, " ");
+        match words.char_indices().nth_back(LAST_WORDS_CHARS - 1) {
+            Some((start @ 1.., _)) => format!("…{}", &words[start..]),
+            _ => words,
+        }
+    }
+
+    fn is_cut(&self) -> bool {
+        self.sent_bytes >= HEAD_BYTES || self.sent_lines >= HEAD_LINES
+    }
+
+    fn keep_only_tail(&mut self) {
+        let excess = self.unsent.len().saturating_sub(TAIL_BYTES);
+        self.unsent.drain(..excess);
+        self.dropped_bytes += excess as u64;
+    }
+
+    fn send(&mut self, line: String) {
+        self.sent_bytes += line.len();
+        self.sent_lines += 1;
+        if !line.trim().is_empty() {
+            self.last_lines.push_back(line.trim().to_owned());
+        }
+        if self.last_lines.len() > LAST_WORDS_LINES {
+            self.last_lines.pop_front();
+        }
+        let _ = self.log.send(line);
+    }
+}
+
+pub(super) fn own_line(text: &str) -> String {
+    format!("[steadfast: {text}]")
+}
+
+/// The bytes of the first line with its newline, if it is complete or long enough to be broken between two characters.
+fn line_length(bytes: &[u8]) -> Option<usize> {
+    let newline = bytes.iter().take(LINE_BYTES + 1).position(|byte| *byte == b'\n');
+    let begins_character = |at: &usize| bytes[*at] & 0xC0 != 0x80;
+    let broken = || (LINE_BYTES - 3..=LINE_BYTES).rfind(begins_character).unwrap_or(LINE_BYTES);
+    newline.map(|at| at + 1).or_else(|| (bytes.len() > LINE_BYTES).then(broken))
+}
+
+fn text_of(line: &[u8]) -> String {
+    String::from_utf8_lossy(line).trim_end_matches(['\n', '\r']).replace('\0', "\u{FFFD}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The lines and the last words, if the bytes come in parts of this size.
+    fn log_of(bytes: &[u8], part: usize) -> (Vec<String>, String) {
+        let (mut output, mut lines) = Output::new();
+        for part in bytes.chunks(part) {
+            output.push(part);
+            assert!(output.unsent.len() <= 4 * TAIL_BYTES);
+        }
+        let words = output.finish();
+        (std::iter::from_fn(|| lines.try_recv().ok()).collect(), words)
+    }
+
+    #[test]
+    fn any_bytes_become_lines() {
+        for part in [1, 3, 100] {
+            let (lines, words) = log_of(b"first\ngr\xc3\xb6\r\n\n\xff\0\nno\tend", part);
+            assert_eq!(lines, ["first", "grö", "", "\u{FFFD}\u{FFFD}", "no\tend"]);
+            assert_eq!(words, "grö | \u{FFFD}\u{FFFD} | no end");
+        }
+    }
+
+    #[test]
+    fn a_long_line_is_broken_between_characters() {
+        let text = "€".repeat(LINE_BYTES);
+        let (lines, words) = log_of(text.as_bytes(), 1000);
+        assert!(lines.iter().all(|line| line.len() <= LINE_BYTES));
+        assert_eq!(lines.concat(), text);
+        assert_eq!(words.chars().count(), LAST_WORDS_CHARS + 1);
+    }
+
+    #[test]
+    fn many_lines_keep_their_beginning_and_their_end() {
+        let numbers = Vec::from_iter((100_000..200_000).map(|number| number.to_string()));
+        let (lines, _) = log_of(numbers.join("\n").as_bytes(), 4096);
+        assert_eq!(lines[..HEAD_LINES], numbers[..HEAD_LINES]);
+        assert_eq!(lines[HEAD_LINES + 1], "[steadfast: 629 KB of output left out]");
+        assert_eq!(lines[HEAD_LINES + 2..], numbers[numbers.len() - TAIL_LINES..]);
+    }
+
+    #[test]
+    fn bytes_without_a_newline_are_cut() {
+        let (lines, _) = log_of(&vec![b'x'; 3 * HEAD_BYTES], 4096);
+        assert_eq!(lines.concat().matches('x').count(), HEAD_BYTES + TAIL_BYTES);
+    }
+}

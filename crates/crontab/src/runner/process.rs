@@ -1,0 +1,197 @@
+//! Runs one command to its end.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::process::WaitStatus;
+use serde::{Deserialize, Serialize};
+use text::duration::precise;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::unix::pipe;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::task::{spawn_blocking, yield_now};
+use tokio::time::{sleep, timeout};
+
+use super::command::{Command, Error};
+use super::host::{Host, PATH, reap};
+use super::output::Output;
+use super::session::Session;
+use super::user::Account;
+
+/// The first line of the input lets the command begin. So none runs that the watchdog and the pid file do not know.
+const PRELUDE: &str = r#"read -r _ || exit; ulimit -S -n "$1" 2>/dev/null; cd "$HOME" 2>/dev/null || cd "$2" || exit; unset OLDPWD; exec "$SHELL" -c "$3""#;
+/// How long a child in the background, such as `tee`, can add to the log after the command has ended.
+const LINGER: Duration = Duration::from_secs(1);
+
+/// The texts are for people.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum End {
+    Succeeded,
+    Failed(String),
+    TimedOut(String),
+    /// The command is not at fault, so the attempt does not count.
+    Interrupted(String),
+}
+
+impl End {
+    fn of(status: WaitStatus) -> Self {
+        match status.exit_status() {
+            Some(0) => Self::Succeeded,
+            // The shell's own message is often sent to /dev/null.
+            Some(126) => Self::Failed("exit code 126 (not executable)".to_owned()),
+            Some(127) => Self::Failed("exit code 127 (command not found)".to_owned()),
+            Some(code) => Self::Failed(format!("exit code {code}")),
+            None => {
+                let number = status.terminating_signal().unwrap_or_default();
+                let name = nix::sys::signal::Signal::try_from(number).map(|it| format!(" ({it})"));
+                Self::Failed(format!("ended by signal {number}{}", name.unwrap_or_default()))
+            }
+        }
+    }
+
+    pub(super) fn print(&self, line: &str, took: Duration) {
+        let took = precise(took);
+        match self {
+            Self::Succeeded => tracing::info!("{line}: succeeded after {took}"),
+            Self::Failed(error) => tracing::warn!("{line}: failed after {took}: {error}"),
+            Self::TimedOut(error) => tracing::warn!("{line}: {error}"),
+            Self::Interrupted(why) => tracing::warn!("{line}: ended after {took}, because {why}"),
+        }
+    }
+}
+
+/// A shell that waits to become the command.
+pub(super) struct Process {
+    pub session: Session,
+    host: Arc<Host>,
+    command: Command,
+    input: pipe::Sender,
+    /// Both the standard output and the standard error, so that they keep their order.
+    printed: pipe::Receiver,
+    exits: Signal,
+}
+
+impl Process {
+    pub(super) async fn prepare(host: Arc<Host>, command: Command) -> Result<Self, Error> {
+        let _turn = host.starts.acquire().await;
+        let host = Arc::clone(&host);
+        spawn_blocking(move || Self::start_shell(host, command)).await.map_err(io::Error::from)?
+    }
+
+    fn start_shell(host: Arc<Host>, command: Command) -> Result<Self, Error> {
+        let account = Account::of(&command)?;
+        let exits = signal(SignalKind::child())?;
+        let (variables, open_files) = (account.variables(&command), host.open_files.to_string());
+        // System users often have no home. But a command must not run elsewhere than its file says.
+        let home = command.variables.iter().rfind(|(name, _)| name == "HOME");
+        let arguments = [&*open_files, home.map_or("/", |(_, home)| home), &*command.text];
+        let runtime = tokio::runtime::Handle::current();
+        // Only the user that has made a pipe can open it as /dev/stderr.
+        let (session, input, printed) = account.act(|| {
+            let _entered = runtime.enter();
+            let ((reads, input), (printed, writes)) = (io::pipe()?, io::pipe()?);
+            let input = pipe::Sender::from_owned_fd(input.into())?;
+            let printed = pipe::Receiver::from_owned_fd(printed.into())?;
+            let (reads, writes) = (reads.as_raw_fd(), writes.as_raw_fd());
+            Ok((host.shells.start(PRELUDE, &arguments, &variables, reads, writes)?, input, printed))
+        })?;
+        host.watch(session);
+        Ok(Self { session, host, command, input, printed, exits })
+    }
+
+    /// `interrupted` gives a reason to end the command.
+    pub(super) async fn run(
+        self,
+        mut output: Output,
+        interrupted: impl Future<Output = &'static str>,
+    ) -> End {
+        let Self { session, host, command, mut input, mut printed, exits } = self;
+        let text = format!("\n{}", command.input);
+        // A command need not read its input.
+        let feed = async move { drop(input.write_all(text.as_bytes()).await) };
+        let exchange = async {
+            tokio::join!(feed, read(&mut printed, |bytes| output.push(bytes)));
+            std::future::pending().await
+        };
+        let mut end = tokio::select! {
+            end = supervise(session, exits, command.timeout, interrupted) => end,
+            never = exchange => never,
+        };
+        host.forget(session);
+        if timeout(LINGER, read(&mut printed, |bytes| output.push(bytes))).await.is_err()
+            && let Err(error) = discard_rest(&host, printed)
+        {
+            tracing::warn!("nothing reads the output of a child in the background: {error}");
+        }
+        let last_words = output.finish();
+        match &mut end {
+            End::Failed(error) | End::TimedOut(error) if !last_words.is_empty() => {
+                *error = format!("{error}: {last_words}");
+            }
+            End::Interrupted(why) => output.note(&format!("the command was ended, because {why}")),
+            _ => {}
+        }
+        end
+    }
+}
+
+/// As with cron, a child in the background lives on. A closed pipe would kill it, so its reader must outlive the runner.
+fn discard_rest(host: &Host, printed: pipe::Receiver) -> io::Result<()> {
+    let (rest, nowhere) =
+        (printed.into_blocking_fd()?, File::options().write(true).open("/dev/null")?);
+    let (script, variables) = ("cat || while read -r _; do :; done", [format!("PATH={PATH}")]);
+    let Session(reader) =
+        host.shells.start(script, &[], &variables, rest.as_raw_fd(), nowhere.as_raw_fd())?;
+    tokio::spawn(async move {
+        while matches!(reap(reader), Ok(None)) {
+            sleep(LINGER).await;
+        }
+    });
+    Ok(())
+}
+
+async fn supervise(
+    session: Session,
+    mut exits: Signal,
+    limit: Option<Duration>,
+    interrupted: impl Future<Output = &'static str>,
+) -> End {
+    let limit = limit.unwrap_or(Duration::MAX);
+    let end = tokio::select! {
+        biased;
+        end = exit(session, &mut exits) => return end,
+        why = interrupted => End::Interrupted(why.to_owned()),
+        () = sleep(limit) => End::TimedOut(format!("timed out after {}", precise(limit))),
+    };
+    // A runner that was frozen may see its timers before the signal.
+    if let Ok(Some(status)) = reap(session.0) {
+        return End::of(status);
+    }
+    // Until the leader is reaped, no other session can get its id.
+    session.end().await;
+    exit(session, &mut exits).await;
+    end
+}
+
+async fn exit(session: Session, exits: &mut Signal) -> End {
+    loop {
+        match reap(session.0) {
+            Ok(Some(status)) => return End::of(status),
+            Ok(None) => exits.recv().await,
+            Err(error) => return End::Failed(format!("the exit code is unknown: {error}")),
+        };
+    }
+}
+
+async fn read(pipe: &mut pipe::Receiver, mut take: impl FnMut(&[u8])) {
+    let mut bytes = Vec::with_capacity(16 << 10);
+    while let Ok(1..) = pipe.read_buf(&mut bytes).await {
+        take(&bytes);
+        bytes.clear();
+        // A command that prints without end must not delay the others.
+        yield_now().await;
+    }
+}

@@ -1,0 +1,89 @@
+//! The user that a command runs as, and the variables that cron gives it.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use nix::unistd::{User, geteuid};
+
+use super::command::{Command, Error};
+use super::host::{PATH, SHELL};
+
+/// Whether this process can run commands as that user.
+pub(crate) fn check_user(name: &str) -> Result<(), Error> {
+    Account::named(name).map(drop)
+}
+
+pub(super) struct Account {
+    name: String,
+    home: String,
+    /// Set unless it is the runner's own user.
+    other: Option<User>,
+}
+
+impl Account {
+    pub(super) fn of(command: &Command) -> Result<Self, Error> {
+        command.user.as_deref().map_or_else(|| Ok(Self::own()), Self::named)
+    }
+
+    /// The user of a container often has no entry in /etc/passwd.
+    fn own() -> Self {
+        let unlisted = || Self {
+            name: std::env::var("LOGNAME").unwrap_or_else(|_| geteuid().to_string()),
+            home: std::env::var("HOME").unwrap_or_else(|_| "/".to_owned()),
+            other: None,
+        };
+        User::from_uid(geteuid()).ok().flatten().map_or_else(unlisted, Self::listed)
+    }
+
+    fn named(name: &str) -> Result<Self, Error> {
+        let user = User::from_name(name).map_err(|it| Error::Lookup(name.to_owned(), it.into()))?;
+        let account = Self::listed(user.ok_or_else(|| Error::UnknownUser(name.to_owned()))?);
+        if account.other.is_none() || (geteuid().is_root() && cfg!(target_os = "linux")) {
+            Ok(account)
+        } else {
+            Err(Error::OtherUser(name.to_owned()))
+        }
+    }
+
+    fn listed(user: User) -> Self {
+        let (name, home) = (user.name.clone(), user.dir.to_string_lossy().into_owned());
+        Self { name, home, other: (user.uid != geteuid()).then_some(user) }
+    }
+
+    /// As `NAME=value`. By crontab(5), a file cannot change `LOGNAME`.
+    pub(super) fn variables(&self, command: &Command) -> Vec<String> {
+        let (name, home) = (&*self.name, &*self.home);
+        let mut all =
+            BTreeMap::from([("SHELL", SHELL), ("PATH", PATH), ("HOME", home), ("USER", name)]);
+        all.extend(command.variables.iter().map(|(name, value)| (&**name, &**value)));
+        all.insert("LOGNAME", name);
+        all.iter().map(|(name, value)| format!("{name}={value}")).collect()
+    }
+
+    /// Does `work` with the account's user and groups. On Linux, each thread has its own, and a child gets those of its thread.
+    pub(super) fn act<T: Send>(
+        &self,
+        work: impl FnOnce() -> io::Result<T> + Send,
+    ) -> io::Result<T> {
+        let Some(user) = &self.other else { return work() };
+        let done = std::thread::scope(|scope| {
+            let work = || give_thread_to(user).and_then(|()| work());
+            std::thread::Builder::new().spawn_scoped(scope, work).map(|thread| thread.join())
+        });
+        done?.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+}
+
+#[cfg(target_os = "linux")]
+fn give_thread_to(user: &User) -> io::Result<()> {
+    use rustix::thread::{Gid, Uid, set_thread_gid, set_thread_groups, set_thread_uid};
+    let groups = nix::unistd::getgrouplist(&std::ffi::CString::new(&*user.name)?, user.gid)?;
+    set_thread_groups(&Vec::from_iter(groups.iter().map(|group| Gid::from_raw(group.as_raw()))))?;
+    set_thread_gid(Gid::from_raw(user.gid.as_raw()))?;
+    Ok(set_thread_uid(Uid::from_raw(user.uid.as_raw()))?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn give_thread_to(_: &User) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}

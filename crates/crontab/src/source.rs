@@ -1,0 +1,155 @@
+//! Reads the file, and checks its lines against this machine.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use nix::unistd::User;
+
+use crate::digest::Digest;
+use crate::error::Error;
+use crate::line::Line;
+use crate::syntax::{self, Parsed, Remark};
+use crate::{runner, zone};
+
+const BYTES_MAX: u64 = 16 << 20;
+
+/// A crontab, as the flags name it.
+#[derive(Debug, Clone)]
+pub struct Source {
+    pub path: PathBuf,
+    /// Whether a user follows the times, as in /etc/cron.d.
+    pub has_users: bool,
+    /// The name of the crontab on the server, if a person has chosen it.
+    pub name: Option<String>,
+}
+
+/// A file that can run here.
+pub(crate) struct Loaded {
+    pub lines: Vec<Line>,
+    pub commented: BTreeSet<Digest>,
+    /// The number of the last row, if no line break ends it.
+    pub open_row: Option<usize>,
+    /// That of the machine.
+    pub zone: String,
+}
+
+impl Source {
+    /// Refuses a file with any mistake, and logs the warnings of another one.
+    pub(crate) fn load(&self) -> Result<Loaded, Error> {
+        if fs::metadata(&self.path).is_ok_and(|found| !found.is_file()) {
+            return Err(Error::NoFile(self.path.clone()));
+        }
+        let (Parsed { lines, commented, open_row, mut errors, warnings }, zone) = self.parse()?;
+        errors.extend(obstacles(&lines));
+        if !errors.is_empty() {
+            let list = Vec::from_iter(errors.iter().map(|error| self.locate(error))).join("\n");
+            let numbers = errors.iter().map(|error| error.line).collect();
+            return Err(Error::WrongLines { numbers, list });
+        }
+        for warning in &warnings {
+            tracing::warn!("{}", self.locate(warning));
+        }
+        Ok(Loaded { lines, commented, open_row, zone })
+    }
+
+    /// Also returns the machine's zone.
+    pub(crate) fn parse(&self) -> Result<(Parsed, String), Error> {
+        let unreadable = |cause| Error::Unreadable { path: self.path.clone(), cause };
+        let mut parsed = syntax::parse(&read(&self.path).map_err(unreadable)?, self.has_users);
+        let zone = zone::of_machine();
+        if zone.is_none()
+            && let Some(line) = parsed.lines.iter().find(|line| line.zone.is_none())
+        {
+            let message = "this machine's time zone is unknown; set CRON_TZ above".to_owned();
+            parsed.errors.push(Remark { line: line.number, message });
+        }
+        point_out_users(&mut parsed);
+        point_out_shells(&mut parsed);
+        parsed.errors.sort_by_key(|error| error.line);
+        Ok((parsed, zone.unwrap_or_else(|| "UTC".to_owned())))
+    }
+
+    pub(crate) fn locate(&self, remark: &Remark) -> String {
+        format!("{}, line {}: {}", self.path.display(), remark.line, remark.message)
+    }
+}
+
+pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if fs::File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
+        return Err(io::Error::other("a crontab has at most 16 MiB"));
+    }
+    let text = text::typed::utf8(&bytes).map_err(|wrong| io::Error::other(wrong.to_string()))?;
+    Ok(text.into_owned())
+}
+
+/// Why this process cannot run some lines, although another one might.
+pub(crate) fn obstacles(lines: &[Line]) -> Vec<Remark> {
+    let (mut users, mut variables) = (BTreeSet::new(), BTreeSet::new());
+    let mut found = Vec::new();
+    for line in lines {
+        if let Some(user) = &line.user
+            && users.insert(user)
+            && let Err(error) = runner::check_user(user)
+        {
+            found.push(Remark { line: line.number, message: error.to_string() });
+        }
+        for name in &line.options.env {
+            if variables.insert(name) && std::env::var(name).is_err() {
+                let message = format!("env={name}: this process has no such variable");
+                found.push(Remark { line: line.number, message });
+            }
+        }
+    }
+    found
+}
+
+/// Finds a user column without its flag. Some users, such as `mail`, are programs too, which this machine may lack. So it is only
+/// an error if a command follows.
+fn point_out_users(Parsed { lines, errors, warnings, .. }: &mut Parsed) {
+    let mut are_users = BTreeMap::new();
+    for line in lines.iter().filter(|line| line.user.is_none()) {
+        let mut words = line.text.split_whitespace();
+        if let (Some(word), Some(next)) = (words.next(), words.next())
+            && !word.contains(['/', '='])
+            && !next.starts_with('-')
+            && *are_users
+                .entry(word)
+                .or_insert_with(|| matches!(User::from_name(word), Ok(Some(_))))
+            && !is_program(word, line)
+        {
+            let message = format!(
+                "{word} is a user, and no program; for the form of /etc/cron.d, add --system, or --cron-system to a server"
+            );
+            let remark = Remark { line: line.number, message };
+            if word == "root" || next == "cd" || is_program(next, line) {
+                errors.push(remark);
+            } else {
+                warnings.push(remark);
+            }
+        }
+    }
+}
+
+/// Only a warning, because the other lines can run, and the shell may be installed later.
+fn point_out_shells(Parsed { lines, warnings, .. }: &mut Parsed) {
+    let mut seen = BTreeSet::new();
+    for line in lines.iter() {
+        if let Some((_, shell)) = line.variables.iter().find(|(name, _)| name == "SHELL")
+            && seen.insert(shell)
+            && !is_program(shell, line)
+        {
+            let message = format!("SHELL={shell}: this machine has no such program");
+            warnings.push(Remark { line: line.number, message });
+        }
+    }
+}
+
+fn is_program(word: &str, line: &Line) -> bool {
+    let own = line.variables.iter().find(|(name, _)| name == "PATH");
+    let own = own.map_or("", |(_, value)| value.as_str());
+    let all = format!("{own}:{}:{}", runner::PATH, std::env::var("PATH").unwrap_or_default());
+    all.split(':').any(|folder| !folder.is_empty() && Path::new(folder).join(word).is_file())
+}

@@ -1,0 +1,310 @@
+//! Decides which crontab a file belongs to, without I/O (docs/internals/crontabs.md#files).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::cut::Ending;
+use super::plan::Likeness;
+use crate::digest::Digest;
+
+/// How many earlier versions a crontab remembers, and how many files without a runner.
+const REMEMBERED_MAX: usize = 20;
+
+/// The crontabs of a namespace, by name.
+pub(super) type Crontabs = BTreeMap<String, Crontab>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Crontab {
+    /// Its copies, the latest first. Without any it is retired, and its schedules are being deleted.
+    pub files: Vec<File>,
+    /// The copies at other paths that have run without the latest edit. They may be meant to stay so.
+    pub unedited: Vec<File>,
+    /// The version that the schedules follow.
+    pub version: Digest,
+    pub earlier: Vec<Digest>,
+    /// For lines without `CRON_TZ`.
+    pub zone: String,
+    pub is_named: bool,
+    /// The crontab that its first file has left.
+    pub origin: Option<String>,
+    /// Grows after each change of its schedules, so that the other runners read them again.
+    pub changes: u64,
+    /// Lets a runner that starts find a file that was cut off. It may be that of an earlier version.
+    pub ending: Option<Ending>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct File {
+    pub host: String,
+    pub path: String,
+    pub version: Digest,
+}
+
+impl File {
+    pub(super) fn digest(&self) -> Digest {
+        Digest::combine([Digest::of([&self.host, &self.path]), self.version])
+    }
+
+    pub(super) fn is_at(&self, other: &Self) -> bool {
+        self.host == other.host && self.path == other.path
+    }
+}
+
+impl fmt::Display for File {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} on {}", self.path, self.host)
+    }
+}
+
+/// What a runner knows when it looks for its crontab.
+pub(super) struct Claim<'a> {
+    pub file: &'a File,
+    pub is_empty: bool,
+    /// From `--name`.
+    pub name: Option<&'a str>,
+    /// The name for a new crontab.
+    pub stem: &'a str,
+    /// The crontab that this runner has had so far.
+    pub last: Option<&'a str>,
+    /// Whether this runner has just seen an edit.
+    pub is_edited: bool,
+    /// Whether it has waited long enough after [`Undecided::MayReplace`].
+    pub has_waited: bool,
+    /// The files of the other runners.
+    pub running: &'a BTreeSet<Digest>,
+    pub likeness: &'a BTreeMap<String, Likeness>,
+    /// Whether a path on this host has no file of its own any more.
+    pub is_vacant: &'a dyn Fn(&str) -> bool,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Undecided {
+    /// The claim lacks the likeness to the schedules of this name.
+    Compare(String),
+    /// This crontab runs elsewhere. If that ends soon, the file is its successor.
+    MayReplace(String),
+}
+
+/// How a file enters a crontab.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Entry {
+    /// The latest version stays the same.
+    Copy,
+    Edit,
+    /// The crontab forgets its other files. One that comes back gets a crontab of its own.
+    Successor,
+}
+
+type Decided = Result<(String, Entry), Undecided>;
+
+impl Claim<'_> {
+    /// Enters the file, and returns the name of its crontab. Changes nothing if it is undecided, or if all is as before.
+    pub(super) fn settle(&self, all: &mut Crontabs) -> Result<String, Undecided> {
+        let (name, entry) = match (self.home(all), self.name, self.former(all)) {
+            (Some(home), ..) if self.is_edited => (home, Entry::Edit),
+            (Some(home), ..) => (home, Entry::Copy),
+            (None, Some(name), former) => self.by_name(all, name, former)?,
+            (None, None, Some(former)) => self.after_edit(all, former)?,
+            (None, None, None) => self.as_newcomer(all)?,
+        };
+        let new = || Crontab { is_named: self.name.is_some(), ..Crontab::default() };
+        self.enter(all.entry(name.clone()).or_insert_with(new), entry);
+        Ok(name)
+    }
+
+    pub(super) fn runs(&self, file: &File) -> bool {
+        self.running.contains(&file.digest())
+    }
+
+    /// Whether this is the runner's own file. Two machines may have the same host name.
+    fn is_own(&self, file: &File) -> bool {
+        file.is_at(self.file) && !self.runs(file)
+    }
+
+    pub(super) fn has_moved(&self, file: &File) -> bool {
+        file.host == self.file.host && !self.runs(file) && (self.is_vacant)(&file.path)
+    }
+
+    /// The other files that still need the crontab. A stopped one with the same path is probably a container that is gone.
+    fn others<'c>(&self, crontab: &'c Crontab) -> Vec<&'c File> {
+        let counts = |file: &&File| {
+            self.runs(file) || (file.path != self.file.path && !self.has_moved(file))
+        };
+        crontab.files.iter().filter(counts).collect()
+    }
+
+    fn like(&self, name: &str) -> Result<Likeness, Undecided> {
+        self.likeness.get(name).copied().ok_or_else(|| Undecided::Compare(name.to_owned()))
+    }
+
+    /// Prefers the crontab that the runner has had.
+    fn find(&self, all: &Crontabs, fits: impl Fn(&str, &Crontab) -> bool) -> Option<String> {
+        let names = all.iter().filter(|(name, it)| fits(name, it)).map(|(name, _)| name);
+        names.min_by_key(|name| Some(name.as_str()) != self.last).cloned()
+    }
+
+    /// The crontab that has the file as it is.
+    fn home(&self, all: &Crontabs) -> Option<String> {
+        self.find(all, |name, it| {
+            self.name.is_none_or(|chosen| chosen == name) && it.files.contains(self.file)
+        })
+    }
+
+    /// The crontab that has the file in any version.
+    fn former(&self, all: &Crontabs) -> Option<String> {
+        self.find(all, |name, it| {
+            let mut here = it.files.iter().filter(|file| file.is_at(self.file));
+            here.any(|file| self.last == Some(name) || !self.runs(file))
+        })
+    }
+
+    fn with_same_content(&self, all: &Crontabs) -> Option<String> {
+        self.find(all, |_, it| !self.is_empty && !it.is_named && it.version == self.file.version)
+    }
+
+    fn by_name(&self, all: &mut Crontabs, name: &str, former: Option<String>) -> Decided {
+        let is_new_here = former.as_deref() != Some(name);
+        let entry = match all.get(name) {
+            Some(it) if is_new_here && it.earlier.contains(&self.file.version) => {
+                if self.stays_elsewhere(name, it)? { Entry::Copy } else { Entry::Edit }
+            }
+            _ => Entry::Edit,
+        };
+        if let Some(former) = former.filter(|former| is_new_here && !all[former].is_named) {
+            self.leave(all, &former);
+        }
+        Ok((name.to_owned(), entry))
+    }
+
+    fn after_edit(&self, all: &mut Crontabs, name: String) -> Decided {
+        let crontab = all[&name].clone();
+        let others = self.others(&crontab);
+        let was_latest =
+            crontab.files.iter().any(|it| it.is_at(self.file) && it.version == crontab.version);
+        let catches_up = !was_latest && crontab.earlier.contains(&self.file.version);
+        if crontab.version == self.file.version || catches_up {
+            return Ok((name, Entry::Copy));
+        }
+        if let Some(same) = self.with_same_content(all) {
+            if others.is_empty() && all[&same].origin.as_ref() == Some(&name) {
+                // All copies have got the same new text, so it was an edit after all.
+                let files = std::mem::take(&mut all.entry(same).or_default().files);
+                all.entry(name.clone()).or_default().files.extend(files);
+                return Ok((name, Entry::Edit));
+            }
+            self.leave(all, &name);
+            return Ok((same, Entry::Copy));
+        }
+        let like = self.like(&name)?;
+        let is_edit = match others.iter().all(|file| file.path == self.file.path) {
+            true => like.is_half(like.paired),
+            false => was_latest && like.is_half(like.same_work),
+        };
+        if is_edit || others.is_empty() {
+            return Ok((name, if is_edit { Entry::Edit } else { Entry::Successor }));
+        }
+        let new = self.new_name(all)?;
+        self.leave(all, &name);
+        all.insert(new.clone(), Crontab { origin: Some(name), ..Crontab::default() });
+        Ok((new, Entry::Successor))
+    }
+
+    fn as_newcomer(&self, all: &Crontabs) -> Decided {
+        if let Some(same) = self.with_same_content(all) {
+            return Ok((same, Entry::Copy));
+        }
+        let mut related = Vec::new();
+        for (name, it) in all.iter().filter(|(_, it)| !it.is_named) {
+            if !self.has_waited && it.files.iter().any(|file| file.is_at(self.file)) {
+                return Err(Undecided::MayReplace(name.clone()));
+            }
+            let was_here = it.files.iter().any(|file| file.path == self.file.path)
+                || it.files.iter().all(|file| self.has_moved(file));
+            let is_earlier = !self.is_empty && it.earlier.contains(&self.file.version);
+            if !was_here && !is_earlier {
+                continue;
+            }
+            let like = self.like(name)?;
+            let is_related =
+                if is_earlier { was_here || like.is_half(like.same_work) } else { like.has_most() };
+            if is_related {
+                let has_stopped = !it.files.iter().any(|file| self.runs(file));
+                related.push((is_earlier, like.same_work, has_stopped, was_here, name));
+            }
+        }
+        Ok(match related.into_iter().max() {
+            Some((is_earlier, _, _, true, name)) if !self.stays_elsewhere(name, &all[name])? => {
+                (name.clone(), if is_earlier { Entry::Edit } else { Entry::Successor })
+            }
+            Some((true, .., name)) => (name.clone(), Entry::Copy),
+            _ => (self.new_name(all)?, Entry::Successor),
+        })
+    }
+
+    /// In a rolling update, the old container stops soon after the new one has started.
+    fn stays_elsewhere(&self, name: &str, crontab: &Crontab) -> Result<bool, Undecided> {
+        match crontab.files.iter().any(|file| self.runs(file)) {
+            true if !self.has_waited => Err(Undecided::MayReplace(name.to_owned())),
+            runs => Ok(runs),
+        }
+    }
+
+    /// If the roster was lost, schedules may have a name that it lacks. Only their own runner gets it, or a file that has all their commands.
+    fn new_name(&self, all: &Crontabs) -> Result<String, Undecided> {
+        if let Some(last) = self.last.filter(|it| !all.contains_key(*it)) {
+            let like = self.like(last)?;
+            if like.schedules == 0 || like.has_most() {
+                return Ok(last.to_owned());
+            }
+        }
+        let (mut name, mut count) = (self.stem.to_owned(), 1);
+        let mut best: Option<(usize, String)> = None;
+        loop {
+            if !all.contains_key(&name) {
+                let like = self.like(&name)?;
+                if like.schedules == 0 {
+                    return Ok(best.map_or(name, |(_, found)| found));
+                }
+                if like.same_command == like.schedules {
+                    best = best.max(Some((like.same_work, name)));
+                }
+            }
+            count += 1;
+            name = format!("{}-{count}", self.stem);
+        }
+    }
+
+    fn leave(&self, all: &mut Crontabs, name: &str) {
+        if let Some(crontab) = all.get_mut(name) {
+            let is_needed = !self.others(crontab).is_empty();
+            crontab.files.retain(|file| is_needed && !self.is_own(file));
+        }
+    }
+
+    fn enter(&self, crontab: &mut Crontab, entry: Entry) {
+        if entry == Entry::Successor {
+            (crontab.files, crontab.earlier) = (Vec::new(), Vec::new());
+            crontab.version = self.file.version;
+        }
+        if !crontab.files.contains(self.file) {
+            let mut stopped = 0;
+            crontab.files.retain(|file| {
+                stopped += usize::from(!self.runs(file));
+                self.runs(file) || (stopped <= REMEMBERED_MAX && !self.is_own(file))
+            });
+            crontab.files.insert(0, self.file.clone());
+        }
+        let is_latest = |file: &&File| file.version == crontab.version;
+        let paths = Vec::from_iter(crontab.files.iter().filter(is_latest).map(|it| &it.path));
+        if crontab.version != self.file.version && (entry == Entry::Edit || paths.is_empty()) {
+            crontab.earlier.insert(0, std::mem::replace(&mut crontab.version, self.file.version));
+            crontab.earlier.truncate(REMEMBERED_MAX);
+        } else if !paths.contains(&&self.file.path) && !crontab.unedited.contains(self.file) {
+            crontab.unedited.push(self.file.clone());
+        }
+        crontab.unedited.retain(|it| it.version != crontab.version && crontab.files.contains(it));
+    }
+}

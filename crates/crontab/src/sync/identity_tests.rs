@@ -1,0 +1,143 @@
+use std::collections::BTreeMap;
+
+use super::identity::{Claim, Crontabs, File, Undecided};
+use super::plan::Likeness;
+use super::plan::tests::{content, stored};
+
+const FIRST: &str = "@daily a;@hourly b;@weekly c";
+const EDITED: &str = "@daily a;@hourly b;@weekly d";
+const OTHER: &str = "@daily a;@monthly x;@yearly y";
+
+#[derive(Default)]
+struct Fleet {
+    crontabs: Crontabs,
+    /// The text that the schedules of each crontab follow.
+    texts: BTreeMap<String, &'static str>,
+    running: BTreeMap<&'static str, File>,
+    has_waited: bool,
+    name: Option<&'static str>,
+}
+
+impl Fleet {
+    /// Starts a runner at `HOST/PATH`, or starts it again. Returns its crontab, or "waits".
+    fn start(&mut self, place: &'static str, text: &'static str) -> String {
+        let (host, path) = place.split_once('/').unwrap();
+        let content = content(text);
+        let file = File { host: host.to_owned(), path: path.to_owned(), version: content.version };
+        self.running.remove(place);
+        let running = self.running.values().map(File::digest).collect();
+        let like = |name: &str| {
+            let schedules = stored(self.texts.get(name).copied().unwrap_or_default());
+            (name.to_owned(), Likeness::of(&content.marks, &schedules))
+        };
+        let likeness = BTreeMap::from(["c", "c-2", "c-3"].map(like));
+        let claim = Claim {
+            file: &file,
+            is_empty: text.is_empty(),
+            name: self.name,
+            stem: "c",
+            last: None,
+            is_edited: false,
+            has_waited: self.has_waited,
+            running: &running,
+            likeness: &likeness,
+            is_vacant: &|path| path == "moved",
+        };
+        let name = match claim.settle(&mut self.crontabs) {
+            Err(Undecided::MayReplace(_)) => return "waits".to_owned(),
+            settled => settled.unwrap(),
+        };
+        self.crontabs.retain(|_, crontab| !crontab.files.is_empty());
+        let mut again = self.crontabs.clone();
+        assert_eq!(claim.settle(&mut again), Ok(name.clone()));
+        assert_eq!(again, self.crontabs);
+        if self.crontabs[&name].version == file.version {
+            self.texts.insert(name.clone(), text);
+        }
+        self.running.insert(place, file);
+        name
+    }
+
+    fn of_copies(places: &[&'static str]) -> Self {
+        let mut fleet = Self::default();
+        for place in places {
+            assert_eq!(fleet.start(place, FIRST), "c");
+        }
+        fleet
+    }
+}
+
+#[test]
+fn different_files_stay_apart_also_while_one_has_no_runner() {
+    for (place, text) in [("two/p", OTHER), ("one/q", OTHER), ("one/q", EDITED), ("two/p", "")] {
+        let mut fleet = Fleet::of_copies(&["one/p"]);
+        fleet.running.clear();
+        assert_eq!(fleet.start(place, text), "c-2");
+    }
+}
+
+#[test]
+fn a_machine_without_the_edit_does_not_undo_it() {
+    for place in ["two/p", "one/q"] {
+        let mut fleet = Fleet::of_copies(&["one/p", place]);
+        assert_eq!(fleet.start("one/p", EDITED), "c");
+        fleet.running.clear();
+        assert_eq!([fleet.start(place, FIRST), fleet.start("three/r", FIRST)], ["c", "c"]);
+        assert_eq!(fleet.texts["c"], EDITED);
+    }
+}
+
+#[test]
+fn a_new_container_follows_the_old_one_and_so_does_a_rollback() {
+    let mut fleet = Fleet::of_copies(&["one/p"]);
+    for (place, text) in [("two/p", EDITED), ("three/p", FIRST)] {
+        assert_eq!(fleet.start(place, text), "waits");
+        fleet.running.clear();
+        assert_eq!(fleet.start(place, text), "c");
+        assert_eq!(fleet.texts["c"], text);
+    }
+}
+
+#[test]
+fn a_host_that_was_taken_for_a_lost_container_gets_its_lines_back() {
+    let mut fleet = Fleet::of_copies(&["one/p"]);
+    fleet.running.clear();
+    fleet.has_waited = true;
+    assert_eq!([fleet.start("two/p", EDITED), fleet.start("one/p", FIRST)], ["c", "c-2"]);
+}
+
+#[test]
+fn a_file_may_be_moved_and_edited_at_once() {
+    let mut fleet = Fleet::of_copies(&["one/moved"]);
+    fleet.running.clear();
+    assert_eq!(fleet.start("one/p", EDITED), "c");
+}
+
+#[test]
+fn a_rewritten_copy_leaves_until_all_copies_are_like_it() {
+    let mut fleet = Fleet::of_copies(&["one/p", "one/q", "two/p"]);
+    assert_eq!([fleet.start("one/q", OTHER), fleet.start("two/p", OTHER)], ["c-2", "c-2"]);
+    assert_eq!(fleet.texts["c"], FIRST);
+    assert_eq!(fleet.start("one/p", OTHER), "c");
+    assert_eq!((fleet.crontabs.len(), fleet.crontabs["c"].files.len()), (1, 3));
+}
+
+#[test]
+fn a_name_parts_equal_files_and_joins_different_ones() {
+    let mut fleet = Fleet::of_copies(&["one/p"]);
+    fleet.name = Some("n");
+    assert_eq!([fleet.start("two/p", FIRST), fleet.start("three/q", OTHER)], ["n", "n"]);
+    assert_eq!((fleet.texts["c"], fleet.texts["n"]), (FIRST, OTHER));
+}
+
+#[test]
+fn after_the_loss_of_the_roster_each_file_finds_its_schedules() {
+    let (longer, with_variable) =
+        ("@daily a;@hourly b;@weekly c;@daily d", "X=1;@daily a;@hourly b;@weekly c");
+    for text in [OTHER, EDITED, longer, with_variable] {
+        let mut fleet = Fleet::of_copies(&["one/p"]);
+        fleet.start("one/q", text);
+        fleet.crontabs.clear();
+        assert_eq!([fleet.start("one/q", text), fleet.start("one/p", FIRST)], ["c-2", "c"]);
+    }
+}

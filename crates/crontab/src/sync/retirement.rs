@@ -1,0 +1,104 @@
+//! The end of a whole crontab.
+
+use proto::steadfast::jobs::v1::operation::Kind;
+use proto::steadfast::jobs::v1::{Job, JobId, JobState, List};
+
+use super::identity::Crontabs;
+use super::jobs;
+use super::place;
+use super::plan::Content;
+use super::roster::{self, Roster};
+use super::schedules::{Schedules, call_all};
+use crate::digest::Digest;
+use crate::error::Error;
+use crate::server::Server;
+use crate::source::Source;
+
+/// Deletes the schedules of a crontab, and returns its name. The file need not exist.
+///
+/// # Errors
+/// The server does not know the crontab, it has a runner, or a call fails.
+pub async fn retire(source: &Source, server: &Server) -> Result<String, Error> {
+    let mut roster = read_roster(server).await?;
+    // Schedules outlast a roster that was lost.
+    if let Some(name) = &source.name
+        && !roster.crontabs.contains_key(name)
+        && delete_schedules(server, name).await?
+    {
+        end_abandoned_jobs(server, name).await?;
+        return Ok(name.clone());
+    }
+    let unknown = || Error::Unknown(roster.crontabs.keys().cloned().collect());
+    let name = find(source, &roster.crontabs).ok_or_else(unknown)?;
+    while let Some(crontab) = roster.crontabs.get_mut(&name) {
+        let running = roster::running(server, Digest::NONE).await?;
+        if let Some(file) = crontab.files.iter().find(|file| running.contains(&file.digest())) {
+            return Err(Error::StillRuns { name, place: file.to_string() });
+        }
+        crontab.files.clear();
+        roster.write(server).await?;
+        roster = read_roster(server).await?;
+    }
+    end_abandoned_jobs(server, &name).await?;
+    Ok(name)
+}
+
+/// No runner will come for the jobs of one that was killed. One that stops may still finish its commands.
+async fn end_abandoned_jobs(server: &Server, crontab: &str) -> Result<(), Error> {
+    let name = Schedules { server, crontab }.queue();
+    let queue = || jobs::queue(server, &name);
+    let clients = queue().clients().await?.clients;
+    let is_held = |job: &Job| {
+        job.locked_until > Some(jiff::Timestamp::now().as_millisecond())
+            && clients.iter().any(|client| client.name == job.worker)
+    };
+    loop {
+        let active = List { state: JobState::Active.into(), limit: 1000, ..List::default() };
+        let mut abandoned = queue().list(active).await?.jobs;
+        abandoned.retain(|job| !is_held(job));
+        if abandoned.is_empty() {
+            return Ok(());
+        }
+        for Job { id, .. } in abandoned {
+            jobs::change(queue(), Kind::Terminate(JobId { id: id.clone() }), None).await?;
+            jobs::remove_if(queue(), &id, |_| true).await?;
+        }
+    }
+}
+
+/// The only crontab with this name, with a file at this place, or else with this content.
+fn find(source: &Source, all: &Crontabs) -> Option<String> {
+    if let Some(name) = &source.name {
+        return all.contains_key(name).then(|| name.clone());
+    }
+    let version = source.parse().map(|(parsed, _)| Content::of(parsed.lines).version);
+    let own = place::file(&source.path, version.unwrap_or_default());
+    let here = all.iter().filter(|(_, it)| it.files.iter().any(|file| file.is_at(&own)));
+    let mut found = Vec::from_iter(here);
+    if found.is_empty() {
+        found.extend(all.iter().filter(|(_, it)| !it.is_named && it.version == own.version));
+    }
+    (found.len() == 1).then(|| found[0].0.clone())
+}
+
+/// Reads the roster, after it has completed each retirement that somebody has begun.
+pub(super) async fn read_roster(server: &Server) -> Result<Roster, Error> {
+    loop {
+        let mut roster = Roster::read(server).await?;
+        let retired = roster.crontabs.iter().find(|(_, crontab)| crontab.files.is_empty());
+        let Some(name) = retired.map(|(name, _)| name.clone()) else { return Ok(roster) };
+        delete_schedules(server, &name).await?;
+        roster.crontabs.remove(&name);
+        roster.write(server).await?;
+    }
+}
+
+/// Returns whether the crontab had any. The report of a refused edit goes, too.
+async fn delete_schedules(server: &Server, crontab: &str) -> Result<bool, Error> {
+    let schedules = Schedules { server, crontab };
+    let mut own = schedules.read().await?;
+    own.retain(|schedule| schedule.marks.is_some());
+    call_all(own.iter().map(|schedule| schedules.delete(&schedule.id))).await?;
+    roster::report(server, crontab, None).await?;
+    Ok(!own.is_empty())
+}

@@ -1,0 +1,499 @@
+//! One round of a runner's sync. Each begins from what the server has, so a crash at any step needs no repair of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use text::counted;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+use super::cut::{Ending, Unended};
+use super::identity::{Claim, Crontab, Crontabs, File, Undecided};
+use super::place;
+use super::plan::{Content, Likeness, Pause, Plan, Stored, plan};
+use super::retirement::read_roster;
+use super::roster::{self, Presence, Roster};
+use super::schedules::{Schedules, Wanted, call_all};
+use crate::digest::Digest;
+use crate::error::Error;
+use crate::runner::Commands;
+use crate::server::Server;
+use crate::source::{Loaded, Source};
+
+const ATTEND_EVERY: Duration = Duration::from_secs(10);
+/// A count finds deleted schedules. Only a read of all finds one that somebody has changed.
+const COUNT_EVERY: Duration = Duration::from_secs(10);
+const READ_EVERY: Duration = Duration::from_secs(600);
+/// A line that has left the file keeps its schedule for this long. The file may be half written.
+const KEEP_SURPLUS: Duration = Duration::from_secs(5);
+/// How long an old container may run beside its successor.
+const HANDOVER: Duration = Duration::from_secs(60);
+/// For this many lines, the log says which schedule they have.
+const LOGGED_MAX: usize = 200;
+
+/// What this machine runs. The queue is empty until the first round has found it.
+#[derive(Clone, Default)]
+pub(crate) struct Assignment {
+    pub queue: String,
+    pub commands: Arc<Commands>,
+}
+
+/// The file's crontab, as far as the schedules depend on it.
+#[derive(PartialEq)]
+struct Standing {
+    name: String,
+    version: Digest,
+    zone: String,
+    changes: u64,
+    /// A copy in another version, which may need the lines that this one lacks.
+    holder: Option<File>,
+}
+
+/// When the schedules were last found right.
+struct Verified {
+    standing: Standing,
+    count: usize,
+    count_at: Instant,
+    read_at: Instant,
+}
+
+pub(crate) struct Syncer {
+    server: Server,
+    source: Source,
+    content: Content,
+    /// The commands of the lines that are commented out.
+    commented: BTreeSet<Digest>,
+    /// The number of the last row, if no line break ends it.
+    open_row: Option<usize>,
+    /// The crontab for which the file was found cut off at the start.
+    cut_from: Option<String>,
+    zone: String,
+    file: File,
+    presence: watch::Sender<Presence>,
+    assignment: watch::Sender<Assignment>,
+    /// The name of the crontab, once it is known.
+    name: Option<String>,
+    is_edited: bool,
+    waits_since: Option<Instant>,
+    delete_from: Instant,
+    verified: Option<Verified>,
+    /// What is wrong with the last edit, and whether the server knows that.
+    problem: Option<String>,
+    is_reported: bool,
+}
+
+impl Syncer {
+    pub(crate) fn new(
+        server: Server,
+        source: Source,
+        Loaded { lines, commented, open_row, zone }: Loaded,
+    ) -> Self {
+        let content = Content::of(lines);
+        let file = place::file(&source.path, content.version);
+        let wait = if content.lines.is_empty() { KEEP_SURPLUS } else { Duration::ZERO };
+        // The report of an emptied file outlasts a restart.
+        let is_reported = content.lines.is_empty() && commented.is_empty();
+        Self {
+            presence: watch::Sender::new(Presence::of(&file)),
+            assignment: watch::Sender::default(),
+            server,
+            source,
+            content,
+            commented,
+            open_row,
+            cut_from: None,
+            zone,
+            file,
+            name: None,
+            is_edited: false,
+            waits_since: None,
+            delete_from: Instant::now() + wait,
+            verified: None,
+            problem: None,
+            is_reported,
+        }
+    }
+
+    pub(crate) fn assignment(&self) -> watch::Receiver<Assignment> {
+        self.assignment.subscribe()
+    }
+
+    /// Keeps the runner present during a long round. The rounds report the errors.
+    pub(crate) fn attend(&self) -> impl Future<Output = Infallible> + use<> {
+        let (server, presence) = (self.server.clone(), self.presence.subscribe());
+        async move {
+            loop {
+                sleep(ATTEND_EVERY).await;
+                let presence = *presence.borrow();
+                drop(presence.attend(&server, false).await);
+            }
+        }
+    }
+
+    pub(crate) async fn leave(&self) -> Result<(), Error> {
+        Presence::of(&self.file).attend(&self.server, true).await
+    }
+
+    /// From now on, no command starts that the file no longer has.
+    pub(crate) fn accept(
+        &mut self,
+        Loaded { lines, commented, open_row, zone }: Loaded,
+        is_edited: bool,
+    ) {
+        let was_blank = self.is_blank() && self.problem.is_none();
+        (self.content, self.commented, self.zone) = (Content::of(lines), commented, zone);
+        (self.open_row, self.cut_from) = (open_row, None);
+        self.file.version = self.content.version;
+        self.presence.send_replace(Presence::of(&self.file));
+        self.is_edited |= is_edited;
+        (self.delete_from, self.verified) = (Instant::now() + KEEP_SURPLUS, None);
+        if !(was_blank && self.is_blank()) {
+            self.problem = self.is_blank().then(|| self.emptied());
+            self.is_reported = false;
+        }
+        let commands = Vec::from_iter(self.content.lines.iter().map(|line| line.command()));
+        let kept = commands.iter().map(|it| (&it.text, &it.input, &it.user, &it.variables));
+        let kept = BTreeSet::from_iter(kept);
+        self.assignment.send_modify(|assignment| {
+            Arc::make_mut(&mut assignment.commands)
+                .retain(|_, it| kept.contains(&(&it.text, &it.input, &it.user, &it.variables)));
+        });
+    }
+
+    fn is_blank(&self) -> bool {
+        self.content.lines.is_empty() && self.commented.is_empty()
+    }
+
+    /// A full disk can empty a file, and then no schedule is left that could become overdue.
+    fn emptied(&self) -> String {
+        let file = &self.file;
+        format!("an emptied crontab: {file} runs nothing now; restore its lines, or retire it")
+    }
+
+    pub(crate) fn refuse(&mut self, error: &Error) {
+        // The text of a mistake may quote a secret.
+        let cause = match error {
+            Error::WrongLines { numbers, .. } => {
+                format!("line {} is wrong", numbers.first().unwrap_or(&1))
+            }
+            Error::CutOff { line, .. } => return self.set_problem(self.cut_off(*line)),
+            _ => "the file cannot be read".to_owned(),
+        };
+        let file = &self.file;
+        self.set_problem(format!(
+            "a refused edit, because {cause}: {file} runs as before, but the next start of its runner or server will fail; `steadfast cron --check` says more"
+        ));
+    }
+
+    fn set_problem(&mut self, problem: String) {
+        (self.problem, self.is_reported) = (Some(problem), false);
+    }
+
+    fn cut_off(&self, line: usize) -> String {
+        let file = &self.file;
+        format!(
+            "a refused edit, because line {line} is wrong: {file} seems cut off; restore it, or end it with a line break if it is whole"
+        )
+    }
+
+    /// Returns whether it has written something, which the next round must verify.
+    pub(crate) async fn round(&mut self) -> Result<bool, Error> {
+        let Some(standing) = self.find_crontab().await? else { return Ok(false) };
+        if !self.is_reported {
+            roster::report(&self.server, &standing.name, self.problem.as_deref()).await?;
+            self.is_reported = true;
+        }
+        if self.is_verified(&standing).await? {
+            return Ok(false);
+        }
+        let old = self.verified.take();
+        self.verified = self.repair(standing, old).await?;
+        Ok(self.verified.is_none())
+    }
+
+    /// `None` while the runner waits for another one to stop, or for the rest of its file.
+    async fn find_crontab(&mut self) -> Result<Option<Standing>, Error> {
+        let presence = *self.presence.borrow();
+        presence.attend(&self.server, false).await?;
+        let mut likeness = BTreeMap::new();
+        loop {
+            let mut roster = read_roster(&self.server).await?;
+            let running = roster::running(&self.server, presence.reader).await?;
+            let before = roster.crontabs.clone();
+            let settled = self.settle(&mut roster.crontabs, &running, &likeness);
+            if let (Ok(standing), None) = (&settled, &self.name)
+                && self.hold_if_cut(&standing.name, &before, &running).await?
+            {
+                return Ok(None);
+            }
+            match settled {
+                Ok(_) if roster.crontabs != before => roster.write(&self.server).await?,
+                Ok(standing) => {
+                    if self.name.as_ref() != Some(&standing.name) {
+                        self.point_to_stopped(&standing.name, &before, &running);
+                    }
+                    (self.is_edited, self.waits_since) = (false, None);
+                    self.name = Some(standing.name.clone());
+                    return Ok(Some(standing));
+                }
+                Err(Undecided::Compare(name)) => {
+                    let mut stored =
+                        Schedules { server: &self.server, crontab: &name }.read().await?;
+                    stored.retain(|it| it.pause != Some(Pause::ByComment));
+                    likeness.insert(name, Likeness::of(&self.content.marks, &stored));
+                }
+                Err(Undecided::MayReplace(name)) => {
+                    if self.waits_since.is_none() {
+                        tracing::warn!(
+                            "this file may replace the crontab {name}, so it waits up to a minute for that runner to stop; a crontab with its own name does not wait"
+                        );
+                        self.waits_since = Some(Instant::now());
+                    }
+                    return Ok(None);
+                }
+            }
+        }
+    }
+
+    /// At a start, only the server knows what the file has had. Of a file that is cut off, the unchanged lines run, and nothing is written.
+    async fn hold_if_cut(
+        &mut self,
+        settled: &str,
+        all: &Crontabs,
+        running: &BTreeSet<Digest>,
+    ) -> Result<bool, Error> {
+        let Some(row) = self.open_row else { return Ok(false) };
+        let is_own = |file: &&File| file.is_at(&self.file) && !running.contains(&file.digest());
+        // So little may be left of the file that it would leave its crontab.
+        let former = all.iter().find(|(_, it)| it.files.iter().any(|file| is_own(&file)));
+        let former = former.filter(|_| self.source.name.is_none());
+        let Some((name, crontab)) = former.or_else(|| all.get_key_value(settled)) else {
+            return Ok(false);
+        };
+        if self.cut_from.as_ref() == Some(name) {
+            return Ok(true);
+        }
+        let version = self.file.version;
+        if crontab.version == version || crontab.files.iter().any(|it| it.version == version) {
+            return Ok(false);
+        }
+        let schedules = Schedules { server: &self.server, crontab: name };
+        let stored = schedules.read().await?;
+        let file = Unended { content: &self.content, commented: &self.commented, row };
+        if !file.is_cut(&stored, crontab.ending.filter(|it| it.version == crontab.version)) {
+            return Ok(false);
+        }
+        roster::report(&self.server, name, Some(&self.cut_off(row))).await?;
+        let error = Error::CutOff { path: self.source.path.clone(), line: row };
+        tracing::error!("the edit is refused, and only the unchanged lines run: {error}");
+        let mut plan = plan(name, &self.content, &stored, false);
+        plan.assigned.retain(|it| it.stored.is_some());
+        self.assign(&schedules, &plan);
+        if let Some(file) = crontab.files.iter().find(is_own) {
+            self.presence.send_replace(Presence::of(file));
+        }
+        self.cut_from = Some(name.clone());
+        Ok(true)
+    }
+
+    fn assign(&self, schedules: &Schedules<'_>, plan: &Plan<'_>) {
+        let lines = &self.content.lines;
+        let commands = plan.assigned.iter().map(|it| (it.id.clone(), lines[it.line].command()));
+        let commands = Arc::new(commands.collect());
+        self.assignment.send_replace(Assignment { queue: schedules.queue(), commands });
+    }
+
+    fn settle(
+        &self,
+        all: &mut Crontabs,
+        running: &BTreeSet<Digest>,
+        likeness: &BTreeMap<String, Likeness>,
+    ) -> Result<Standing, Undecided> {
+        let claim = Claim {
+            file: &self.file,
+            is_empty: self.content.lines.is_empty(),
+            name: self.source.name.as_deref(),
+            stem: &place::stem(&self.source.path),
+            last: self.name.as_deref(),
+            is_edited: self.is_edited,
+            has_waited: self.waits_since.is_some_and(|since| since.elapsed() > HANDOVER),
+            running,
+            likeness,
+            is_vacant: &|path| place::is_vacant(path, &self.source.path),
+        };
+        let name = claim.settle(all)?;
+        let Crontab { files, unedited, version, zone, changes, ending, .. } =
+            all.entry(name.clone()).or_default();
+        let is_noted = !self.is_edited && ending.is_some_and(|it| it.version == *version);
+        if !is_noted && *version == self.file.version && self.open_row.is_none() {
+            *ending = Some(Ending::of(&self.content));
+        }
+        let starts_alone = self.name.is_none() && !files.iter().any(|file| claim.runs(file));
+        if zone.is_empty() || starts_alone {
+            zone.clone_from(&self.zone);
+        }
+        let holder = files.iter().find(|file| file.version != *version && claim.runs(file));
+        let holder = holder.or_else(|| unedited.iter().find(|it| !claim.has_moved(it))).cloned();
+        Ok(Standing { name, version: *version, zone: zone.clone(), changes: *changes, holder })
+    }
+
+    fn point_to_stopped(&self, own: &str, all: &Crontabs, running: &BTreeSet<Digest>) {
+        let (path, origin) = (&self.file.path, all.get(own).and_then(|it| it.origin.as_ref()));
+        for (name, Crontab { files, is_named, .. }) in all {
+            if !is_named
+                && (origin == Some(name) || files.iter().any(|file| file.path == *path))
+                && !files.iter().any(|it| *it == self.file || running.contains(&it.digest()))
+            {
+                tracing::warn!(
+                    "the crontab {name} has other lines and no runner, so it will become overdue; if this file replaces it, run `steadfast cron {path} --retire --name {name}`"
+                );
+            }
+        }
+    }
+
+    async fn is_verified(&mut self, standing: &Standing) -> Result<bool, Error> {
+        let Some(verified) = &mut self.verified else { return Ok(false) };
+        let now = Instant::now();
+        if verified.standing != *standing || now >= verified.read_at {
+            return Ok(false);
+        }
+        if now < verified.count_at {
+            return Ok(true);
+        }
+        let count = Schedules { server: &self.server, crontab: &standing.name }.count().await?;
+        verified.count_at = now + COUNT_EVERY;
+        Ok(count == verified.count)
+    }
+
+    /// Compares all schedules with the lines. `None` if something had to change.
+    async fn repair(
+        &self,
+        standing: Standing,
+        old: Option<Verified>,
+    ) -> Result<Option<Verified>, Error> {
+        let schedules = Schedules { server: &self.server, crontab: &standing.name };
+        let stored = schedules.read().await?;
+        // The schedules may already follow an edit on another machine.
+        let current = Roster::read(&self.server).await?.crontabs.remove(&standing.name);
+        if current.is_none_or(|it| it.version != standing.version || it.files.is_empty()) {
+            return Ok(None);
+        }
+        let is_latest = standing.version == self.file.version;
+        let mut plan = plan(&standing.name, &self.content, &stored, is_latest);
+        let is_resting = |it: &mut &Stored| it.pause.is_some() && it.has_one_of(&self.commented);
+        let resting = Vec::from_iter(plan.surplus.extract_if(.., is_resting));
+        if is_latest && standing.holder.is_none() {
+            call_all(resting.iter().map(|it| schedules.drop_waiting(&it.id))).await?;
+        }
+        // Jobs may wait that the file no longer wants, so a runner takes none before it has brought the schedules up to date.
+        let is_first = self.assignment.borrow().queue != schedules.queue() && !stored.is_empty();
+        if !is_first {
+            self.assign(&schedules, &plan);
+        }
+
+        let must_delete = is_latest && standing.holder.is_none() && !plan.surplus.is_empty();
+        if must_delete && self.is_blank() && self.problem.is_none() {
+            // The file was emptied before this runner started.
+            roster::report(&self.server, &standing.name, Some(&self.emptied())).await?;
+        }
+        let deletes = must_delete && Instant::now() >= self.delete_from;
+        let written = self.write(&schedules, &plan, &standing, deletes).await;
+        // A write that the server refuses must not hold the other lines back.
+        if is_first && !matches!(&written, Err(Error::Call(status)) if !client::is_answer(status)) {
+            self.assign(&schedules, &plan);
+        }
+        if written? {
+            self.announce(&standing).await?;
+            return Ok(None);
+        }
+        if !is_latest || old.is_none_or(|old| old.standing != standing) {
+            self.log(&plan, &standing);
+        }
+        let now = Instant::now();
+        let read_at = if must_delete { self.delete_from } else { now + READ_EVERY };
+        Ok(Some(Verified { standing, count: stored.len(), count_at: now + COUNT_EVERY, read_at }))
+    }
+
+    /// Returns whether there was anything to write. Only the latest version changes a schedule.
+    async fn write(
+        &self,
+        schedules: &Schedules<'_>,
+        plan: &Plan<'_>,
+        standing: &Standing,
+        deletes: bool,
+    ) -> Result<bool, Error> {
+        let is_latest = standing.version == self.file.version;
+        let (zone, path) = (standing.zone.as_str(), self.file.path.as_str());
+        let (mut new, mut changed) = (Vec::new(), Vec::new());
+        for it in &plan.assigned {
+            let (line, marks) = (&self.content.lines[it.line], self.content.marks[it.line]);
+            let wanted = Wanted { id: &it.id, line, marks, zone, path };
+            match it.stored {
+                None => new.push(wanted),
+                Some(old) if is_latest && schedules.differs(wanted, old) => changed.push(wanted),
+                Some(_) => {}
+            }
+            // Commands start on this thread, too.
+            tokio::task::coop::consume_budget().await;
+        }
+        let surplus = if deletes { plan.surplus.as_slice() } else { &[] };
+        if new.is_empty() && changed.is_empty() && surplus.is_empty() {
+            return Ok(false);
+        }
+        let updated = call_all(changed.iter().map(|it| schedules.update(*it))).await;
+        let created = call_all(new.iter().map(|it| schedules.create(*it))).await;
+        let (commented, removed): (Vec<&Stored>, Vec<&Stored>) =
+            surplus.iter().copied().partition(|it| it.has_one_of(&self.commented));
+        let paused = call_all(commented.iter().map(|it| schedules.pause(&it.id))).await;
+        let gone = call_all(removed.iter().map(|it| schedules.delete(&it.id))).await;
+        gone.and(paused).and(updated).and(created)?;
+        let (name, new, changed) = (&standing.name, new.len(), changed.len() + commented.len());
+        tracing::info!(
+            "schedules of {name}: {new} new, {changed} changed, {} deleted",
+            removed.len()
+        );
+        Ok(true)
+    }
+
+    /// Makes the other runners read the schedules again.
+    async fn announce(&self, standing: &Standing) -> Result<(), Error> {
+        let mut before = None;
+        loop {
+            let mut roster = Roster::read(&self.server).await?;
+            let Some(crontab) = roster.crontabs.get_mut(&standing.name) else { return Ok(()) };
+            if *before.get_or_insert(crontab.changes) != crontab.changes {
+                return Ok(());
+            }
+            crontab.changes += 1;
+            roster.write(&self.server).await?;
+        }
+    }
+
+    fn log(&self, plan: &Plan<'_>, Standing { name, version, zone, holder, .. }: &Standing) {
+        let (path, all) = (&self.file.path, self.content.lines.len());
+        if *version != self.file.version {
+            let idle = counted(all - plan.assigned.len(), "edited line");
+            tracing::warn!(
+                "another copy of the crontab {name} was edited later than {path}, so this runner leaves {idle} to it; copy the edit, or give this crontab its own name"
+            );
+        } else if let Some(holder) = holder.as_ref().filter(|_| !plan.surplus.is_empty()) {
+            let kept = counted(plan.surplus.len(), "removed line");
+            tracing::warn!(
+                "the server keeps {kept} until {holder} has the edit too, or until you delete their schedules"
+            );
+        }
+        if *zone != self.zone && self.content.lines.iter().any(|line| line.zone.is_none()) {
+            tracing::warn!(
+                "the crontab {name} runs in the zone {zone}, but this machine has {}; set CRON_TZ",
+                self.zone
+            );
+        }
+        for it in plan.assigned.iter().take(LOGGED_MAX) {
+            tracing::info!("line {} is {}", self.content.lines[it.line].number, it.id);
+        }
+        let lines = counted(all, "line");
+        tracing::info!("{path} is in step with the server: {lines}, as the schedules {name}.*");
+    }
+}

@@ -1,0 +1,102 @@
+//! A line with times and a command.
+
+use super::error::LineError;
+use super::options::Comment;
+use crate::line::Line;
+
+/// Fills the fields that the line itself has.
+pub(super) fn parse(text: &str, has_users: bool) -> Result<Line, LineError> {
+    // With a minus, cronie keeps the command out of its log. No log of ours has commands.
+    let mut rest = text.strip_prefix('-').unwrap_or(text).trim_start();
+    let mut line = Line { times: take_times(&mut rest)?, ..Line::default() };
+    if !line.is_for_start() {
+        line.cron("UTC")?;
+    }
+    if rest.split_whitespace().next().is_some_and(due_times::cron::looks_like_field) {
+        return Err(LineError::TooManyFields);
+    }
+    if let Some(word) = rest.split_whitespace().next().filter(|it| continues(&line.times, it)) {
+        return Err(LineError::SplitTimes(word.to_owned()));
+    }
+    if has_users {
+        let user = take_word(&mut rest);
+        if user.contains('/') || rest.is_empty() {
+            return Err(LineError::NoUser);
+        }
+        line.user = Some(user.to_owned());
+    }
+    // These flags ask cron for less mail and a shorter log.
+    while matches!(rest.split_whitespace().next(), Some("-n" | "-q")) {
+        take_word(&mut rest);
+    }
+    (line.text, line.input) = split_at_percent(rest);
+    check_command(&line.text)?;
+    Ok(line)
+}
+
+fn take_times(rest: &mut &str) -> Result<String, LineError> {
+    let count = match rest.split_whitespace().next().unwrap_or_default() {
+        "export" => return Err(LineError::Export),
+        word if word.eq_ignore_ascii_case("@every") => 2,
+        word if word.starts_with('@') => 1,
+        _ => 5,
+    };
+    let fields = Vec::from_iter((0..count).map(|_| take_word(rest)));
+    if fields.iter().any(|field| field.is_empty() || field.starts_with('/')) {
+        return Err(LineError::TooFewFields);
+    }
+    Ok(if count == 5 { fields.join(" ") } else { fields.join(" ").to_lowercase() })
+}
+
+/// Whether the word after the times is a part of them that a space has split off.
+fn continues(times: &str, word: &str) -> bool {
+    let is_span =
+        word.starts_with(|it: char| it.is_ascii_digit()) && text::typed::span(word).is_ok();
+    match times.starts_with('@') {
+        true => times.starts_with("@every") && is_span,
+        false => word.starts_with(['-', ',']) && !matches!(word, "-n" | "-q"),
+    }
+}
+
+fn take_word<'t>(rest: &mut &'t str) -> &'t str {
+    let text: &'t str = rest;
+    let (word, after) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+    *rest = after.trim_start();
+    word
+}
+
+/// The command, and its input. Each `%` is a line break, unless a backslash protects it.
+fn split_at_percent(text: &str) -> (String, String) {
+    let mut all = String::new();
+    let mut letters = text.chars();
+    while let Some(letter) = letters.next() {
+        match letter {
+            '%' => all.push('\n'),
+            '\\' => match letters.next() {
+                Some('%') => all.push('%'),
+                other => all.extend(std::iter::once('\\').chain(other)),
+            },
+            _ => all.push(letter),
+        }
+    }
+    let (command, input) = all.split_once('\n').unwrap_or((all.as_str(), ""));
+    let end = if input.is_empty() || input.ends_with('\n') { "" } else { "\n" };
+    let trimmed = command.trim_ascii_end();
+    let command = if trimmed.ends_with('\\') { command } else { trimmed };
+    (command.to_owned(), format!("{input}{end}"))
+}
+
+fn check_command(text: &str) -> Result<(), LineError> {
+    let comment = text.rsplit_once('#').map_or("", |(_, comment)| comment.trim());
+    if text.is_empty() {
+        Err(LineError::NoCommand)
+    } else if text.ends_with(" \\") {
+        Err(LineError::ContinuedCommand)
+    } else if !comment.contains(['"', '\''])
+        && matches!(Comment::of(comment), Ok(Comment::Options(_)))
+    {
+        Err(LineError::OptionsAfterCommand)
+    } else {
+        Ok(())
+    }
+}

@@ -1,0 +1,124 @@
+//! The comments that have options (docs/migrate/from-cron.md#options).
+
+use std::time::Duration;
+
+use proto::GRACE_PERIODS;
+use text::mistyped::similar;
+
+use super::error::{LineError, OptionError};
+use crate::line::{Options, Overlap, is_name};
+
+const NAMES: [&str; 8] =
+    ["name", "attempts", "backoff", "timeout", "grace", "overlap", "jitter", "env"];
+const OVERLAPS: [&str; 4] = ["skip", "wait", "replace", "allow"];
+const SPAN_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
+
+pub(super) enum Comment<'t> {
+    /// For the next line.
+    Options(&'t str),
+    /// For all lines below.
+    Defaults(&'t str),
+    Other,
+}
+
+impl<'t> Comment<'t> {
+    /// Refuses a comment that was meant to have options, because nobody would notice that they are ignored.
+    pub(super) fn of(text: &'t str) -> Result<Self, LineError> {
+        if let Some((label, list)) = text.split_once(':') {
+            match Vec::from_iter(label.to_lowercase().split_whitespace())[..] {
+                ["steadfast"] => return Ok(Self::Options(list)),
+                ["steadfast", "defaults"] => return Ok(Self::Defaults(list)),
+                _ => {}
+            }
+        }
+        if lacks_equals_sign(text) {
+            return Err(LineError::MistypedLabel);
+        }
+        let label = text.split_once('=').map_or("", |(before, _)| before);
+        let words = label.split(|letter: char| !letter.is_alphanumeric());
+        match Vec::from_iter(words.filter(|word| !word.is_empty()))[..] {
+            [first, name] | [first, _, name]
+                if NAMES.contains(&name)
+                    && (first == "steadfast" || !similar(first, ["steadfast"]).is_empty()) =>
+            {
+                Err(LineError::MistypedLabel)
+            }
+            _ => Ok(Self::Other),
+        }
+    }
+}
+
+/// As in `steadfast timeout: 10m`. A sentence that begins with the same words is no such comment.
+fn lacks_equals_sign(text: &str) -> bool {
+    let text = text.to_lowercase();
+    let words = text.split([' ', '\t', ':']).filter(|word| !word.is_empty());
+    match Vec::from_iter(words)[..] {
+        // These two options take any word.
+        ["steadfast", .., "name" | "env", _] => false,
+        ["steadfast", "defaults", name, value] | ["steadfast", name, value] => {
+            let is_marked = text.contains(&format!("{name}:"))
+                || value.starts_with(|letter: char| letter.is_ascii_digit());
+            is_marked && set(name, value, &mut Options::default()).is_ok()
+        }
+        _ => false,
+    }
+}
+
+pub(super) fn apply(list: &str, options: &mut Options) -> Result<(), LineError> {
+    let list = list.split('#').next().unwrap_or_default();
+    let list = Vec::from_iter(list.split('=').map(str::trim)).join("=");
+    for word in list.split_whitespace() {
+        let (name, value) =
+            word.split_once('=').ok_or_else(|| LineError::NoOption(word.to_owned()))?;
+        let name = name.to_lowercase();
+        let value = value.trim_end_matches([',', ';']).trim_matches(['"', '\'']);
+        set(&name, value, options)
+            .map_err(|cause| LineError::WrongOption { word: word.to_owned(), cause })?;
+        options.written.insert(name, value.to_owned());
+    }
+    Ok(())
+}
+
+fn set(name: &str, value: &str, options: &mut Options) -> Result<(), OptionError> {
+    match name {
+        "name" if is_name(value) => options.name = Some(value.to_owned()),
+        "name" => return Err(OptionError::Name),
+        "attempts" => {
+            let count = value.parse::<u32>().ok().filter(|count| (1..=1000).contains(count));
+            options.attempts = Some(count.ok_or(OptionError::Attempts)?);
+        }
+        "backoff" => options.backoff = Some(span(value)?.unwrap_or_default()),
+        "timeout" => options.timeout = span(value)?,
+        "jitter" => options.jitter = span(value)?,
+        "grace" => {
+            let grace = span(value)?.filter(|grace| GRACE_PERIODS.contains(grace));
+            options.grace = Some(grace.ok_or(OptionError::Grace)?);
+        }
+        "overlap" => options.overlap = overlap(&value.to_lowercase())?,
+        "env" => options.env = value.split_terminator(',').map(str::to_owned).collect(),
+        "retry" | "retries" => return Err(OptionError::Retries),
+        _ => return Err(OptionError::Unknown { typed: name.to_owned(), known: &NAMES }),
+    }
+    Ok(())
+}
+
+/// `None` for zero.
+fn span(text: &str) -> Result<Option<Duration>, OptionError> {
+    if text == "0" || text == "none" {
+        return Ok(None);
+    }
+    match text::typed::span(text)? {
+        span if span > SPAN_MAX => Err(OptionError::SpanTooLong),
+        span => Ok((!span.is_zero()).then_some(span)),
+    }
+}
+
+fn overlap(text: &str) -> Result<Overlap, OptionError> {
+    match text {
+        "skip" | "forbid" => Ok(Overlap::Skip),
+        "wait" => Ok(Overlap::Wait),
+        "replace" => Ok(Overlap::Replace),
+        "allow" => Ok(Overlap::Allow),
+        _ => Err(OptionError::Unknown { typed: text.to_owned(), known: &OVERLAPS }),
+    }
+}

@@ -1,0 +1,127 @@
+use std::time::Duration;
+
+use super::*;
+
+fn lines(text: &str) -> Vec<Line> {
+    let parsed = parse(text.as_bytes(), false);
+    assert!(parsed.errors.is_empty(), "{:?}", parsed.errors);
+    parsed.lines
+}
+
+#[test]
+fn a_command_ends_at_a_percent_sign() {
+    for (written, text, input) in [
+        (r"date +\%F # today", "date +%F # today", ""),
+        (r"cat%a%b \%", "cat", "a\nb %\n"),
+        ("cat %a%", "cat", "a\n"),
+        ("cat%", "cat", ""),
+        (r"echo a\\%b", r"echo a\\", "b\n"),
+        (r"-n A=1 printf '\n'", r"A=1 printf '\n'", ""),
+    ] {
+        let line = lines(&format!(" -0\t9 * *  SUN#1\t{written}\r\n")).remove(0);
+        assert_eq!((&*line.times, &*line.text, &*line.input), ("0 9 * * SUN#1", text, input));
+    }
+}
+
+#[test]
+fn a_variable_applies_to_the_lines_below_as_it_is_written() {
+    let all = lines("A=0\n@daily a\nA = ' 1 ' \nB=$A # b\n\"C D\"=\nCRON_TZ=asia/tokyo\n@daily b");
+    let shown = |line: &Line| {
+        Vec::from_iter(line.variables.iter().map(|(name, value)| format!("{name}={value}")))
+    };
+    assert_eq!(shown(&all[0]), ["A=0"]);
+    assert_eq!(shown(&all[1]), ["A= 1 ", "B=$A # b", "C D=", "CRON_TZ=asia/tokyo"]);
+    assert_eq!((all[0].zone.as_deref(), all[1].zone.as_deref()), (None, Some("Asia/Tokyo")));
+}
+
+#[test]
+fn options_apply_to_one_line_and_defaults_to_all_below() {
+    let all = lines(
+        "# steadfast defaults: timeout=1m\n#Steadfast: name = a, timeout=none\n# A note\n@daily a\n\
+         # steadfast: name=b\n# @daily b\nRANDOM_DELAY=1\n@daily c",
+    );
+    let minute = Some(Duration::from_secs(60));
+    let [a, c] = [&all[0].options, &all[1].options];
+    assert_eq!((a.name.as_deref(), a.timeout, a.jitter), (Some("a"), None, None));
+    assert_eq!((c.name.as_deref(), c.timeout, c.jitter), (None, minute, minute));
+}
+
+#[test]
+fn each_mistake_has_its_line_and_its_remedy() {
+    for (text, part) in [
+        ("0 25 * * * a", "25"),
+        ("0 2 * * /bin/a", "five fields"),
+        ("0 0 2 * * * a", "@every"),
+        ("@daily", "no command"),
+        ("@daily a \\", "next line"),
+        ("@daily a # steadfast: attempts=3", "above"),
+        ("# nightly\r0 9 * * * a\r0 10 * * * b\n", "lone CR"),
+        ("@daily a\r\n@daily b\r@daily c\r\n", "lone CR"),
+        ("0 9 * * mon - fri /bin/backup", "without spaces"),
+        ("0 9 * * mon ,fri /bin/backup", "without spaces"),
+        ("@every 1h 30m a", "without spaces"),
+        ("# steadfast timeout: 10m", "NAME=VALUE"),
+        ("# steadfast defaults attempts 3", "NAME=VALUE"),
+        ("export A=1", "without `export`"),
+        ("A=\"1", "quote"),
+        ("CRON_TZ=Berlin", "Europe/Berlin"),
+        ("# steadfast: atempts=3", "did you mean attempts?"),
+        ("# steadfast: attempts=0", "from 1"),
+        ("# steadfast: overlap=alow", "did you mean allow?"),
+        ("# steadfast: timeout=soon", "timeout=soon"),
+        ("# stedfast: attempts=3", "did you mean"),
+        ("# steadfast attempts=3", "did you mean"),
+        ("# steadfast default: attempts=3", "did you mean"),
+        ("# steadfast defaults: name=a", "one line"),
+        ("# steadfast: name=a\n@daily a\n# steadfast: name=a\n@daily b", "line 2"),
+    ] {
+        let errors = parse(text.as_bytes(), false).errors;
+        let [error] = &errors[..] else { panic!("{text}: {errors:?}") };
+        assert!(error.message.contains(part), "{text}: {error:?}");
+        assert_eq!(error.line, text.lines().count());
+    }
+}
+
+#[test]
+fn what_only_looks_like_a_mistake_is_none() {
+    assert_eq!(lines("# Steadfast name is short\n@every 1h 7z a\n@daily -q b\r\r\n").len(), 2);
+    let comments = "# Steadfast env: production\n# Steadfast timeout 10m was too short";
+    assert_eq!(lines(&format!("{comments}\n@daily ,backup")).len(), 1);
+}
+
+#[test]
+fn what_may_be_misread_gets_a_warning() {
+    for text in ["CRONTZ=UTC", "cron_tz=UTC", "@daily printf 'a\rb'\n"] {
+        let Parsed { errors, warnings, .. } = parse(text.as_bytes(), false);
+        assert_eq!((errors.len(), warnings.len()), (0, 1), "{text}");
+    }
+}
+
+#[test]
+fn a_line_is_not_named_after_a_wrapper() {
+    for (text, name) in [
+        ("flock -n /run/secret /bin/backup secret", "backup"),
+        ("cd /app && nice -n 10 ionice -c3 timeout -k 5 1h env KEY=secret ./report", "report"),
+        ("flock -w 5 /run/secret -c 'backup'", "flock"),
+        ("timeout --unknown 5 secret backup", "timeout"),
+        ("env KEY='a secret b' report", "env"),
+        ("env > secret", "env"),
+        ("backup nice secret", "backup"),
+    ] {
+        assert_eq!(lines(&format!("@daily {text}"))[0].name(), name, "{text}");
+    }
+}
+
+#[test]
+fn the_name_of_a_program_gives_no_secret_away() {
+    for (text, program) in [
+        ("/usr/bin/backup.sh secret", "backup.sh"),
+        ("cd /app && KEY=a/secret ./report", "report"),
+        ("date>>/tmp/secret", "date"),
+        ("KEY='a secret b' report", "line"),
+        (r"KEY=a\ secret report", "line"),
+        ("KEY=$(echo secret ) report", "line"),
+    ] {
+        assert_eq!(lines(&format!("@daily {text}"))[0].program(), program);
+    }
+}

@@ -1,0 +1,158 @@
+//! The jobs of each schedule (docs/guides/jobs-and-workflows.md#a-schedule-adds-a-job). A queue keeps the last ones that have ended.
+//!
+//! A schedule does not know all queues that it has ever used. So a queue that has not heard from one for long asks whether it
+//! still exists, and otherwise removes its jobs.
+
+use bytes::Bytes;
+use proto::steadfast::jobs::v1::{JobKey, JobState, Requester};
+use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
+
+use crate::jobs::job::OpenJob;
+use crate::jobs::transaction::{Decided, PAGE, Queue, Transaction, decode};
+use crate::machine::{ActionClosed, Message};
+use crate::values::formats::machine;
+use crate::values::formats::queue_set::{JobNumber, OutboxEntry, ScheduleJobs};
+use crate::values::recurring::RUNS_MAX;
+
+/// A job that was added just before its schedule was deleted has this long to run.
+const PROBE_AFTER_MS: i64 = 7 * 24 * 60 * 60 * 1000;
+
+/// How many ended jobs of its schedule stay. `None` if this job does not count among them.
+fn kept_max(job: &OpenJob) -> Option<usize> {
+    let has_default = match job.state() {
+        JobState::Completed => job.keep_completed.is_none(),
+        // A job that has failed by itself waits for a person.
+        _ => job.keep_failed.is_none() && job.stored.end_status() != Status::Unspecified,
+    };
+    let chosen = job.stored.action.as_ref().and_then(|action| action.keep_last);
+    chosen.map(|count| count as usize).or(has_default.then_some(RUNS_MAX))
+}
+
+impl Transaction<'_> {
+    /// A job is added, or runs again. Does nothing unless it is of a schedule.
+    pub(super) fn open_scheduled(&mut self, job: &OpenJob) -> Decided<()> {
+        let Some(schedule) = job.schedule_id() else { return Ok(()) };
+        let key = self.keys(job.queue).open_jobs(schedule).number(job.number).done();
+        self.put(key, &JobNumber { number: job.number });
+        self.change_kept(job, |kept| kept.retain(|number| *number != job.number))?;
+        self.set_timer(job)
+    }
+
+    /// A job has ended or was removed, and its rows say so. Does nothing unless it is of a schedule.
+    pub(in crate::jobs) fn close_scheduled(&mut self, job: &OpenJob) -> Decided<()> {
+        let Some(schedule) = job.schedule_id() else { return Ok(()) };
+        self.remove(self.keys(job.queue).open_jobs(schedule).number(job.number).done());
+        self.remove_timer(job)?;
+        let Some(max) = kept_max(job).filter(|_| job.finished_at.is_some()) else { return Ok(()) };
+        let oldest = self.change_kept(job, |kept| {
+            kept.push(job.number);
+            let excess = kept.len().saturating_sub(max).min(PAGE);
+            Vec::from_iter(kept.drain(..excess))
+        })?;
+        self.discard_where(job.queue, oldest, |job| job.finished_at.is_some())
+    }
+
+    /// Changes the numbers of the kept jobs of this job's schedule, and puts the probe off.
+    fn change_kept<T>(
+        &mut self,
+        job: &OpenJob,
+        change: impl FnOnce(&mut Vec<u64>) -> T,
+    ) -> Decided<T> {
+        // A schedule that is created again with its id takes the jobs over.
+        let requester = job.requester.as_deref().cloned().unwrap_or_default();
+        let schedule = Requester { run_id: String::new(), number: 0, ..requester };
+        let key = self.keys(job.queue).schedule(schedule.schedule_id());
+        let before: ScheduleJobs = self.get(&key)?.unwrap_or_default();
+        let queue = self.name(job.queue).to_owned();
+        let mut jobs = ScheduleJobs { queue, schedule, is_deleted: false, ..before };
+        let changed = change(&mut jobs.kept);
+        self.save_schedule_jobs(key, jobs).map(|()| changed)
+    }
+
+    fn save_schedule_jobs(&mut self, key: Bytes, mut jobs: ScheduleJobs) -> Decided<()> {
+        let at = self.time.now + if jobs.is_deleted { 0 } else { PROBE_AFTER_MS };
+        if jobs.expires_at.replace(at).is_none() {
+            self.expire(&key, at)?;
+        }
+        self.put(key, &jobs);
+        Ok(())
+    }
+
+    fn discard_where(
+        &mut self,
+        queue: Queue,
+        numbers: Vec<u64>,
+        is_meant: impl Fn(&OpenJob) -> bool,
+    ) -> Decided<()> {
+        self.each(numbers, |this, number| {
+            this.load(queue, number)?.filter(&is_meant).map_or(Ok(()), |job| this.discard(job))
+        })?;
+        Ok(())
+    }
+
+    /// The row of a schedule's jobs has expired.
+    pub(super) fn review_schedule(&mut self, key: Bytes) -> Decided<()> {
+        let mut jobs: ScheduleJobs = self.get(&key)?.unwrap_or_default();
+        let Some(queue) = self.queue_with_row(&jobs.queue, &key)? else { return Ok(()) };
+        jobs.expires_at = None;
+        if jobs.is_deleted {
+            return self.remove_some_jobs(queue, key, jobs);
+        }
+        self.put(key, &jobs);
+        let kind = Some(Message::ActionClosed(Box::new(ActionClosed::probe())));
+        self.put_in_outbox(|_| OutboxEntry {
+            job: JobKey { queue: jobs.queue, id: String::new() },
+            to: jobs.schedule,
+            message: machine::Message { kind },
+            notes: None,
+        })
+    }
+
+    pub(super) fn probe_answered(&mut self, probe: &OutboxEntry, is_deleted: bool) -> Decided<()> {
+        let Some(queue) = self.queue(&probe.job.queue)? else { return Ok(()) };
+        let key = self.keys(queue).schedule(probe.to.schedule_id());
+        // If a job has come meanwhile, the answer is out of date.
+        match self.get::<ScheduleJobs>(&key)?.filter(|jobs| jobs.expires_at.is_none()) {
+            Some(jobs) => self.save_schedule_jobs(key, ScheduleJobs { is_deleted, ..jobs }),
+            None => Ok(()),
+        }
+    }
+
+    /// No schedule has heard of this job's failure, so its queue reports it. Jobs with `keepLast` are only their schedule's history:
+    /// the runner of a crontab fails those of a removed line on purpose.
+    pub(super) fn mark_orphan(&mut self, key: &JobKey) -> Decided<()> {
+        if let Some(queue) = self.queue(&key.queue)?
+            && let Some(mut job) = self.find(queue, &key.id)?
+            && job.stored.action.as_ref().is_none_or(|action| action.keep_last.is_none())
+        {
+            job.stored.is_orphan = true;
+            self.save(&mut job);
+        }
+        Ok(())
+    }
+
+    /// Removes only a few, because the rows of many deleted schedules can expire together.
+    fn remove_some_jobs(
+        &mut self,
+        queue: Queue,
+        key: Bytes,
+        mut jobs: ScheduleJobs,
+    ) -> Decided<()> {
+        const AT_A_TIME: usize = 4;
+        let mut numbers = jobs.kept.split_off(jobs.kept.len().saturating_sub(AT_A_TIME));
+        let open = self.keys(queue).open_jobs(jobs.schedule.schedule_id()).range();
+        for (entry, value) in self.rows.scan(open, AT_A_TIME)? {
+            self.remove(entry);
+            numbers.push(decode::<JobNumber>(value)?.number);
+        }
+        if numbers.is_empty() {
+            self.remove(key);
+            return Ok(());
+        }
+        // A job that runs, or that has had no chance to, goes after its end.
+        let (now, is_paused) = (self.time.now, self[queue].paused);
+        let is_held = |job: &OpenJob| is_paused || job.lock.is_some() || job.due_at > Some(now);
+        self.discard_where(queue, numbers, |job| job.finished_at.is_some() || !is_held(job))?;
+        self.save_schedule_jobs(key, jobs)
+    }
+}

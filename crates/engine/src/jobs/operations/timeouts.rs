@@ -1,0 +1,97 @@
+//! The timeouts of a job that a schedule has added. Its timer is a row that expires, so it fires although no worker calls.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use proto::steadfast::jobs::v1::Fail;
+use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
+
+use crate::jobs::job::OpenJob;
+use crate::jobs::keys;
+use crate::jobs::transaction::{Decided, Transaction, later};
+use crate::values::formats::queue_set::JobTimer;
+use crate::values::time::Timestamp;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Timeout {
+    /// Of the whole job.
+    Execution,
+    /// Of one attempt.
+    Run,
+}
+
+impl Transaction<'_> {
+    /// The timeout that comes first: its end, its kind and its milliseconds.
+    fn next_timeout(&self, job: &OpenJob) -> Option<(i64, Timeout, u64)> {
+        let action = job.stored.action.as_ref()?;
+        let started_at = job.lock.as_ref().map(|lock| lock.started_at);
+        let of = |timeout: Timeout, from: Option<i64>, ms: u64| {
+            from.filter(|_| ms > 0).map(|from| (later(from, ms), timeout, ms))
+        };
+        let added_at = job.stored.retried_at.or(Some(job.added_at));
+        let execution = of(Timeout::Execution, added_at, action.execution_timeout_ms);
+        let run = of(Timeout::Run, started_at, action.run_timeout_ms);
+        let (end, timeout, ms) = execution.into_iter().chain(run).min()?;
+        // The worker may have finished in time while the server was away.
+        let put_off = started_at.map(|began| {
+            self.time.downtime.put_off(Timestamp::from_millis(end), Timestamp::from_millis(began))
+        });
+        Some((put_off.map_or(end, Timestamp::millis), timeout, ms))
+    }
+
+    pub(super) fn set_timer(&mut self, job: &OpenJob) -> Decided<()> {
+        self.remove_timer(job)?;
+        let Some((at, ..)) = self.next_timeout(job) else { return Ok(()) };
+        let key = self.keys(job.queue).timer(job.number);
+        self.expire(&key, at)?;
+        let timer = JobTimer { expires_at: Some(at), queue: self.name(job.queue).to_owned() };
+        self.put(key, &timer);
+        Ok(())
+    }
+
+    pub(super) fn remove_timer(&mut self, job: &OpenJob) -> Decided<()> {
+        let action = job.stored.action.as_ref();
+        if action.is_none_or(|it| it.run_timeout_ms == 0 && it.execution_timeout_ms == 0) {
+            return Ok(());
+        }
+        let key = self.keys(job.queue).timer(job.number);
+        if let Some(timer) = self.get::<JobTimer>(&key)? {
+            self.cancel_expiry(&key, timer.expires_at());
+            self.remove(key);
+        }
+        Ok(())
+    }
+
+    /// The timer with this key has expired. Its attempt may have ended meanwhile.
+    pub(super) fn fire_timer(&mut self, key: Bytes) -> Decided<()> {
+        let timer: JobTimer = self.get(&key)?.unwrap_or_default();
+        let number = keys::number_at(&key, key.len().saturating_sub(8));
+        let queue = self.queue_with_row(&timer.queue, &key)?;
+        self.remove(key);
+        let Some(queue) = queue else { return Ok(()) };
+        if let Some(job) = self.load_open(queue, number)? {
+            self.time_out(job)?;
+        }
+        self.load_open(queue, number)?.map_or(Ok(()), |job| self.set_timer(&job))
+    }
+
+    fn time_out(&mut self, job: OpenJob) -> Decided<()> {
+        let due = self.next_timeout(&job).filter(|(end, ..)| *end <= self.time.now);
+        let Some((_, timeout, ms)) = due else { return Ok(()) };
+        let span = text::duration::precise(Duration::from_millis(ms));
+        match timeout {
+            Timeout::Execution => {
+                self.end_early(job, Status::TimedOut, &format!("the job timed out after {span}"))
+            }
+            Timeout::Run => {
+                let fail = Fail {
+                    error: format!("the attempt timed out after {span}"),
+                    stack_traces: job.stack_traces.clone(),
+                    is_timeout: true,
+                    ..Fail::default()
+                };
+                self.fail_attempt(job, &fail).map(drop)
+            }
+        }
+    }
+}

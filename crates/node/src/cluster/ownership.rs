@@ -1,0 +1,240 @@
+//! The task that fences dead members, takes their shards, opens the shards of this node, and hands some over.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use peers::{Link, Peers};
+use proto::steadfast::api::v1::ClusterEventKind;
+use store::site::Phase;
+use store::{Member, StoreError};
+use tokio::time::{Instant, sleep, sleep_until};
+use uuid::Uuid;
+
+use super::plan;
+use super::plan::Move;
+use super::sightings::Sightings;
+use crate::Node;
+use crate::shard::SHARD_COUNT;
+
+/// How many shards move at a time, unless the node leaves. Their callers wait meanwhile.
+const MOVES_MAX: usize = 8;
+/// If a shard has had no owner for this long, each node tries to take it. Nodes may disagree on whose turn it is.
+const ORPHAN_MAX: Duration = Duration::from_millis(500);
+/// A node that is cut off only takes the shards that no other one takes.
+const ORPHAN_MAX_IF_CUT_OFF: Duration = Duration::from_secs(3);
+/// After a step that has failed.
+const PAUSE: Duration = Duration::from_millis(100);
+/// The log reports a member that survives this many fences. One slow commit explains a few.
+const FAILED_FENCES_MAX: u32 = 20;
+/// How long a new owner needs to hear of its shards, and to open them.
+const OPEN_TIME: Duration = Duration::from_millis(100);
+
+pub(super) async fn run(node: Arc<Node>, peers: Arc<Peers>, sightings: Arc<Sightings>) {
+    let mut changes = peers.changes();
+    let mut task = Ownership { node, peers, sightings, orphans_since: None, failed_fences: 0 };
+    while !task.node.shards.is_stopping() {
+        match task.step().await {
+            Ok(None) => {}
+            Ok(Some(until)) => tokio::select! {
+                biased;
+                () = changes.next() => {}
+                () = task.node.functions.drain.one_drained() => {}
+                () = sleep_until(until) => {}
+            },
+            // The store has logged why.
+            Err(_) => sleep(PAUSE).await,
+        }
+    }
+}
+
+/// Messages that have failed while a shard had no owner need not wait for their next turn.
+pub(super) async fn resend_after_moves(node: Arc<Node>, peers: Arc<Peers>) {
+    let (mut changes, mut before) = (peers.changes(), peers.view());
+    loop {
+        changes.next().await;
+        let view = peers.view();
+        if view.owners != before.owners {
+            sleep(OPEN_TIME).await;
+            node.shards.resend_now();
+        }
+        before = view;
+    }
+}
+
+/// Whether this node has shards that another one should have.
+pub(super) fn has_shards_to_give(peers: &Peers) -> bool {
+    moves(peers).iter().any(|planned| planned.from == Some(peers.id))
+}
+
+fn moves(peers: &Peers) -> Vec<Move> {
+    // When the site hands its work over, all nodes leave.
+    if peers.membership.sites().is_some_and(|it| it.site.phase != Phase::Working) {
+        return Vec::new();
+    }
+    let mut links = peers.links();
+    if peers.is_cut_off() {
+        return plan::retreat(&peers.view(), links, peers.id);
+    }
+    links.insert(peers.id, Link { is_leaving: peers.is_leaving(), ..Link::default() });
+    plan::moves(&peers.view(), &links)
+}
+
+struct Ownership {
+    node: Arc<Node>,
+    peers: Arc<Peers>,
+    sightings: Arc<Sightings>,
+    /// Since when there are shards without an owner.
+    orphans_since: Option<Instant>,
+    /// How often in a row a member has stayed, although this node has fenced it.
+    failed_fences: u32,
+}
+
+impl Ownership {
+    /// Does the most urgent thing. If there is nothing to do, returns when there may be something.
+    async fn step(&mut self) -> Result<Option<Instant>, StoreError> {
+        let (view, now, me) = (self.peers.view(), Instant::now(), self.peers.id);
+        let of = |owner| {
+            (0..SHARD_COUNT)
+                .filter(|shard| view.owner(*shard).map(|it| it.id) == owner)
+                .collect::<Vec<_>>()
+        };
+        self.open(&of(Some(me))).await?;
+        let is_cut_off = plan::is_cut_off(&view, &self.peers.links(), me);
+        match (self.peers.set_cut_off(is_cut_off), is_cut_off) {
+            (true, true) => tracing::warn!(
+                "this node is cut off from other nodes, and gives its shards away; check --cluster-address, --cluster-port and \
+                 the firewall"
+            ),
+            (true, false) => tracing::warn!("this node is no longer cut off"),
+            (false, _) => {}
+        }
+        let (orphans, moves) = (of(None), moves(&self.peers));
+        self.orphans_since = (!orphans.is_empty()).then(|| self.orphans_since.unwrap_or(now));
+        let wait = if is_cut_off { ORPHAN_MAX_IF_CUT_OFF } else { ORPHAN_MAX };
+        let take_all_at =
+            self.orphans_since.filter(|_| !self.peers.is_leaving()).map(|since| since + wait);
+        let own_turn =
+            moves.iter().filter(|it| it.from.is_none() && it.to == me).map(|it| it.shard);
+        let to_take =
+            if take_all_at.is_some_and(|at| at <= now) { orphans } else { own_turn.collect() };
+        let to_give = self.drained(moves.into_iter().filter(|it| it.from == Some(me)).collect());
+        let suspect = self.next_suspect();
+        if !to_take.is_empty() {
+            self.take(to_take).await?;
+        } else if suspect.as_ref().is_some_and(|(at, _)| *at <= now) {
+            self.fence().await?;
+        } else if !to_give.is_empty() {
+            self.hand_over(&to_give).await?;
+        } else {
+            let times = take_all_at.into_iter().chain(suspect.map(|(at, _)| at));
+            return Ok(Some(times.min().unwrap_or(now + Duration::from_secs(3600))));
+        }
+        Ok(None)
+    }
+
+    /// Opens those of this node's shards that do not serve yet.
+    async fn open(&self, own: &[u32]) -> Result<(), StoreError> {
+        let serving = BTreeMap::from_iter(self.node.shards.serving());
+        if own.iter().any(|shard| !serving.contains_key(shard)) {
+            // The last owner may have accepted events that are yet to be matched against new rules.
+            self.node.registries.catch_up().await?;
+        }
+        self.node.shards.open_shards_after(own, |shard, now| self.sightings.downtime(shard, now));
+        Ok(())
+    }
+
+    /// Has the shards drain that this node gives away next. Returns the moves of those whose calls to apps have ended.
+    fn drained(&self, mut moves: Vec<Move>) -> Vec<Move> {
+        let (drain, is_cut_off) = (&self.node.functions.drain, self.peers.is_cut_off());
+        if !self.peers.is_leaving() && !is_cut_off {
+            moves.sort_by_key(|planned| !drain.is_draining(planned.shard));
+            moves.truncate(MOVES_MAX);
+        }
+        drain.drain_only(moves.iter().map(|planned| planned.shard));
+        // Nobody reaches the shards of a node that is cut off, so they must not wait.
+        moves.retain(|planned| is_cut_off || drain.is_drained(planned.shard));
+        moves
+    }
+
+    /// The member that may be fenced first, and when.
+    fn next_suspect(&self) -> Option<(Instant, Member)> {
+        let links = self.peers.links();
+        self.peers
+            .others()
+            .into_iter()
+            .map(|peer| (plan::fence_at(&peer, &links), peer))
+            .min_by_key(|(at, _)| *at)
+    }
+
+    async fn fence(&mut self) -> Result<(), StoreError> {
+        // An old view is no proof. And if the database was away, the new one gives the peer time to connect again.
+        self.peers.membership.heartbeat().await?;
+        let failed = std::mem::take(&mut self.failed_fences);
+        let Some((_, peer)) = self.next_suspect().filter(|(at, _)| *at <= Instant::now()) else {
+            return Ok(());
+        };
+        self.peers.membership.fence(peer.id, peer.commits).await?;
+        if self.peers.view().member(peer.id).is_some() {
+            self.failed_fences = failed + 1;
+            if self.failed_fences == FAILED_FENCES_MAX {
+                tracing::warn!(
+                    node = peer.name,
+                    "a node does not commit, but a transaction locks its row, so nobody can take its shards"
+                );
+            }
+            sleep(PAUSE).await;
+            return Ok(());
+        }
+        tracing::warn!(node = peer.name, "a node has stopped committing; others take its shards");
+        self.node.record_event(ClusterEventKind::Fence, Some(&peer), 0);
+        self.announce();
+        Ok(())
+    }
+
+    async fn take(&self, shards: Vec<u32>) -> Result<(), StoreError> {
+        // The view shows which of them this node has got.
+        let taken =
+            join_all(shards.iter().map(|shard| self.node.store.open_epoch(*shard, None))).await;
+        if let count @ 1.. = taken.iter().filter(|taken| taken.is_ok()).count() {
+            self.node.record_event(ClusterEventKind::Takeover, None, count);
+        }
+        self.peers.membership.heartbeat().await?;
+        self.announce();
+        let failure = taken
+            .into_iter()
+            .filter_map(Result::err)
+            .find(|error| !matches!(error, StoreError::Fenced { .. }));
+        failure.map_or(Ok(()), Err)
+    }
+
+    async fn hand_over(&self, moves: &[Move]) -> Result<(), StoreError> {
+        self.peers.confirm().await?;
+        let mut by_taker: BTreeMap<Uuid, Vec<u32>> = BTreeMap::new();
+        for planned in moves {
+            by_taker.entry(planned.to).or_default().push(planned.shard);
+        }
+        // All shards drain before any closes, so they still serve while one of them waits for a slow worker.
+        // The results of most workers cannot reach a node that is cut off.
+        let to_drain = moves.iter().filter(|_| !self.peers.is_cut_off());
+        join_all(to_drain.map(|planned| self.node.shards.drain_shard(planned.shard))).await;
+        join_all(by_taker.values().flatten().map(|shard| self.node.shards.close_shard(*shard)))
+            .await;
+        for (to, shards) in by_taker {
+            let (count, view) = (shards.len(), self.peers.view());
+            tracing::info!(?shards, to = view.member(to).map(|it| &it.name), "handing shards over");
+            // After a failure, the next step opens those that are still here.
+            self.peers.membership.hand_over(shards, to).await?;
+            self.node.record_event(ClusterEventKind::HandOver, view.member(to), count);
+            self.announce();
+        }
+        Ok(())
+    }
+
+    /// Does not wait, because a peer that is silent would delay the next step.
+    fn announce(&self) {
+        let peers = Arc::clone(&self.peers);
+        tokio::spawn(async move { peers.announce_change().await });
+    }
+}

@@ -1,0 +1,407 @@
+//! One cached execution: its state and what the shard keeps beside it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use base::memory_budget::{MemoryBudget, Share};
+use bytes::Bytes;
+use chunks::Packer;
+use engine::execution::{Execution, Record, RowAnswer};
+use engine::owned_rows::Ticket;
+use engine::values::ids::EventId;
+use engine::values::time::Timestamp;
+use proto::temporal::api::query::v1::WorkflowQuery;
+use store::{ExecutionKey, FoundRows, NewRecord, StoreFuture};
+use telemetry::audit::PendingEntry;
+use telemetry::call_context::CallContext;
+use tokio::sync::mpsc;
+
+use crate::shard::CallError;
+use crate::shard::answer::{Answer, AnswerTo, News, QueryAnswer};
+use crate::shard::history::encoded;
+use crate::shard::history::pages::InMemory;
+use crate::shard::history::tail::Tail;
+
+/// Number of a commit of this shard; everything up to 0 is durable.
+pub(crate) type CommitId = u64;
+
+/// A snapshot is due after this many records.
+const SNAPSHOT_RECORDS: u32 = 256;
+/// A snapshot is also due after this many bytes of records, if they have more bytes than the last snapshot.
+const SNAPSHOT_BYTES: usize = 64 << 10;
+/// A larger state has no snapshot and is read from its journal. The store refuses values of a gigabyte, and with them the
+/// commit of all shards.
+const SNAPSHOT_WEIGHT_MAX: usize = 256 << 20;
+
+pub(crate) struct Cell {
+    /// The fold of its journal, and what exists only in memory.
+    pub(crate) state: Execution,
+    pub(crate) key: ExecutionKey,
+    pub(crate) tail: Tail,
+    /// The chunks of an open workflow that has envelopes. A failed commit drops the cell, so it names none that the store lacks.
+    pub(crate) packer: Option<Box<Packer>>,
+    /// It is the current run of its workflow id.
+    pub(crate) current: bool,
+    /// Whether it was open after the last step.
+    pub(crate) was_open: bool,
+    /// The wake time in the store's index, in ns since the epoch.
+    pub(crate) stored_wake: Option<i64>,
+    /// The last commit that wrote it.
+    pub(crate) last_commit: CommitId,
+    /// The earliest entry in the heap of deadlines.
+    pub(crate) armed: Option<Timestamp>,
+    /// The wall clock was set back after its deadline was computed. It takes a step when its turn comes, even if nothing is
+    /// due.
+    pub(crate) clock_was_set_back: bool,
+    /// A caller has used it since the cache last considered removing it.
+    pub(crate) touched: bool,
+    /// Its estimated bytes, as the cache has counted them.
+    pub(crate) weight: usize,
+    /// Bytes that wait in memory for a worker, as its namespace's budget has counted them.
+    waiting_share: Option<Share>,
+    /// Its bytes if it is large and cannot leave memory, as its namespace's budget has counted them.
+    pinned_share: Option<Share>,
+    /// Records since the last snapshot.
+    pub(crate) records_since: u32,
+    /// Bytes of these records.
+    pub(crate) bytes_since: usize,
+    pub(crate) snapshot_bytes: usize,
+    /// Callers that wait for it. Few cells have any.
+    pub(crate) waiting: Option<Box<Waiting>>,
+    /// It was loaded between two epochs, when a commit that has failed may still become visible.
+    pub(crate) may_be_stale: bool,
+    /// Only a row owner has this.
+    pub(crate) row_work: Option<Box<RowWork>>,
+    /// The audit entries of updates that are not accepted yet, by the ids of the updates.
+    pub(crate) update_entries: Vec<(Arc<str>, Arc<PendingEntry>)>,
+    /// A whole short journal, for [`Cell::check_fold`].
+    #[cfg(debug_assertions)]
+    pub(crate) journal: Option<Vec<Bytes>>,
+}
+
+/// What a shard keeps beside a row owner. It leaves memory with the owner, so no read can reach one that was loaded later.
+#[derive(Default)]
+pub(crate) struct RowWork {
+    pub(crate) callers: BTreeMap<Ticket, RowCaller>,
+    pub(crate) read: Option<StoreFuture<Vec<FoundRows>>>,
+    /// It is among the shard's busy owners.
+    pub(crate) is_listed: bool,
+}
+
+pub(crate) struct RowCaller {
+    pub(crate) answer: AnswerTo<RowAnswer>,
+    pub(crate) context: CallContext,
+}
+
+#[derive(Default)]
+pub(crate) struct Waiting {
+    pub(crate) readers: Vec<(When, Box<dyn StateRead>)>,
+    /// The query that waits for a workflow task.
+    pub(crate) query: Option<BufferedQuery>,
+    pub(crate) updates: Vec<UpdateWaiter>,
+    /// With this many callers, the shard looks for those that have disconnected. So each new caller costs the same.
+    tidy_at: usize,
+}
+
+impl Waiting {
+    /// Readers get no answer: their long polls end empty, and clients ask again.
+    pub(crate) fn shard_closes(self, shard: u32) {
+        // The callers may have disconnected.
+        if let Some(query) = self.query {
+            let _ = query.answer.send(Err(CallError::ShardNotHere(shard)));
+        }
+        for update in self.updates {
+            let _ = update.news.send(Err(CallError::ShardNotHere(shard)));
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.readers.is_empty() && self.query.is_none() && self.updates.is_empty()
+    }
+
+    /// Whether a caller is still connected.
+    fn has_waiter(&self) -> bool {
+        self.readers.iter().any(|(_, read)| !read.is_abandoned())
+            || self.updates.iter().any(|waiter| !waiter.news.is_closed())
+            || self.query.as_ref().is_some_and(|query| !query.answer.is_closed())
+    }
+
+    /// Forgets callers that have disconnected.
+    fn make_room(&mut self) {
+        if self.query.as_ref().is_some_and(|query| query.answer.is_closed()) {
+            self.query = None;
+        }
+        if self.readers.len() + self.updates.len() >= self.tidy_at {
+            self.readers.retain(|(_, read)| !read.is_abandoned());
+            self.updates.retain(|waiter| !waiter.news.is_closed());
+            self.tidy_at = 2 * (self.readers.len() + self.updates.len()) + 8;
+        }
+    }
+}
+
+/// What a reader waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum When {
+    /// The history has an event with a greater id, or the run is closed. Events that are not stored yet count.
+    EventsAfter(EventId),
+    /// The journal has more records than this many.
+    RecordsAfter(u64),
+    Closed,
+}
+
+/// A request to read one run's state.
+pub(crate) trait StateRead: Answer {
+    /// The shard calls this at most once.
+    fn read(&mut self, cell: &Cell);
+    /// Whether the caller has disconnected.
+    fn is_abandoned(&self) -> bool;
+}
+
+pub(crate) struct UpdateWaiter {
+    pub(crate) update_id: Arc<str>,
+    pub(crate) news: mpsc::UnboundedSender<News>,
+}
+
+pub(crate) struct BufferedQuery {
+    pub(crate) id: String,
+    pub(crate) query: WorkflowQuery,
+    pub(crate) answer: AnswerTo<QueryAnswer>,
+}
+
+impl Cell {
+    pub(crate) fn new(state: Execution, key: ExecutionKey) -> Self {
+        Self {
+            was_open: state.is_open(),
+            state,
+            key,
+            tail: Tail::default(),
+            packer: None,
+            current: false,
+            stored_wake: None,
+            last_commit: 0,
+            armed: None,
+            clock_was_set_back: false,
+            touched: true,
+            weight: 0,
+            waiting_share: None,
+            pinned_share: None,
+            update_entries: Vec::new(),
+            records_since: 0,
+            bytes_since: 0,
+            snapshot_bytes: 0,
+            waiting: None,
+            may_be_stale: false,
+            row_work: None,
+            #[cfg(debug_assertions)]
+            journal: Some(Vec::new()),
+        }
+    }
+
+    pub(crate) fn history(&self) -> InMemory<'_> {
+        InMemory { key: &self.key, state: &self.state, tail: &self.tail }
+    }
+
+    pub(crate) fn satisfies(&self, when: When) -> bool {
+        let state = &self.state;
+        match when {
+            When::EventsAfter(event_id) => {
+                !state.is_open() || state.last_visible_event_id() > event_id
+            }
+            When::RecordsAfter(seq) => state.seq() > seq,
+            When::Closed => !state.is_open(),
+        }
+    }
+
+    /// Whether the records since the last snapshot outweigh it.
+    pub(crate) fn snapshot_due(&self) -> bool {
+        self.state.is_open()
+            && (self.records_since >= SNAPSHOT_RECORDS || self.bytes_since >= SNAPSHOT_BYTES)
+            && self.bytes_since >= self.snapshot_bytes
+            && self.state.weight() <= SNAPSHOT_WEIGHT_MAX
+    }
+
+    /// Appends a record without an envelope to the journal. Returns it as the store keeps it.
+    pub(crate) fn append(
+        &mut self,
+        seq: u64,
+        first_event_id: EventId,
+        record: &Record,
+    ) -> NewRecord {
+        self.append_encoded(seq, first_event_id, record, record.encode())
+    }
+
+    pub(crate) fn append_encoded(
+        &mut self,
+        seq: u64,
+        first_event_id: EventId,
+        record: &Record,
+        bytes: Bytes,
+    ) -> NewRecord {
+        self.count_record(bytes.len());
+        self.tail.push(seq, first_event_id, encoded::of_record(&bytes, record.history()));
+        #[cfg(debug_assertions)]
+        if let Some(journal) = &mut self.journal {
+            journal.push(bytes.clone());
+        }
+        NewRecord { seq, bytes }
+    }
+
+    pub(crate) fn count_record(&mut self, bytes: usize) {
+        self.records_since = self.records_since.saturating_add(1);
+        self.bytes_since = self.bytes_since.saturating_add(bytes);
+    }
+
+    /// In debug builds, panics if the state after a step is not the fold of the journal and the step's record. The check
+    /// reads the whole journal, so it ends when that gets long or has an envelope.
+    #[cfg_attr(not(debug_assertions), expect(clippy::unused_self))]
+    pub(crate) fn check_fold(&mut self, record: Option<&Record>) {
+        #[cfg(not(debug_assertions))]
+        let _ = record;
+        #[cfg(debug_assertions)]
+        {
+            /// Journals with more records are not checked.
+            const CHECKED_MAX: usize = 64;
+            let Some(journal) = &mut self.journal else {
+                return;
+            };
+            if journal.len() > CHECKED_MAX {
+                self.journal = None;
+                return;
+            }
+            let records = &mut journal.iter().cloned().chain(record.map(Record::encode));
+            let id = Arc::clone(&self.key.id);
+            let folded = Execution::load(self.key.kind, id, self.key.run_id, None, records);
+            let same = folded.as_ref().is_ok_and(|folded| folded.same_durable(&self.state));
+            assert!(same, "not the fold of its journal: {:#?}\nfolded: {folded:#?}", self.state);
+        }
+    }
+
+    pub(crate) fn snapshotted(&mut self, bytes: usize) {
+        self.records_since = 0;
+        self.bytes_since = 0;
+        self.snapshot_bytes = bytes;
+    }
+
+    /// Whether it must stay in memory: it has state that the journal does not have, messages under way, a caller that waits,
+    /// or a deadline that has come.
+    pub(crate) fn is_pinned(&mut self, now: Timestamp) -> bool {
+        if self.waiting.as_deref().is_some_and(|waiting| !waiting.has_waiter()) {
+            self.waiting = None;
+        }
+        self.state.is_volatile()
+            || self.state.is_deleting()
+            || self.waiting.is_some()
+            || self.state.has_messages()
+            || self.armed.is_some_and(|at| at <= now)
+    }
+
+    /// A rough estimate of its bytes in memory.
+    pub(crate) fn estimate(&self) -> usize {
+        let packer = self.packer.as_deref().map_or(0, Packer::weight);
+        self.state.weight() + self.tail.bytes() + packer
+    }
+
+    /// Counts its bytes in its namespace's budgets.
+    pub(crate) fn count(&mut self, waiting: &Arc<MemoryBudget>, pinned: &Arc<MemoryBudget>) {
+        /// Smaller runs are not counted.
+        const LARGE: usize = 256 << 10;
+        let namespace = self.key.namespace;
+        let bring = |share: &mut Option<Share>, budget: &Arc<MemoryBudget>, size| {
+            if size != share.as_ref().map_or(0, Share::amount) {
+                *share = (size > 0).then(|| budget.count_many(namespace, size));
+            }
+        };
+        bring(&mut self.waiting_share, waiting, self.state.size_waiting());
+        let is_pinned = self.weight > LARGE && (self.waiting.is_some() || self.state.is_volatile());
+        bring(&mut self.pinned_share, pinned, if is_pinned { self.weight } else { 0 });
+    }
+
+    /// Refuses the requests that a row owner has not answered.
+    pub(crate) fn refuse_row_callers(&mut self, error: &CallError) {
+        let (Some(work), Some(owner)) = (self.row_work.take(), self.state.row_owner()) else {
+            return;
+        };
+        let begun = owner.begun();
+        for (ticket, caller) in work.callers {
+            let error = match error {
+                // The frontend would pass the whole request on to the next owner.
+                CallError::ShardNotHere(_) if begun.contains(&ticket) => CallError::Unavailable(
+                    "the shard has moved to another node during the request".to_owned(),
+                ),
+                error => error.clone(),
+            };
+            // The caller may have disconnected.
+            let _ = caller.answer.send(Err(error));
+        }
+    }
+
+    /// The callers that wait, to add one.
+    pub(crate) fn waiting_mut(&mut self) -> &mut Waiting {
+        let waiting = self.waiting.get_or_insert_default();
+        waiting.make_room();
+        waiting
+    }
+
+    /// Takes out the readers whose wait is over. They have read the state.
+    pub(crate) fn take_satisfied(&mut self) -> Vec<Box<dyn StateRead>> {
+        let Some(mut waiting) = self.waiting.take() else {
+            return Vec::new();
+        };
+        let satisfied = waiting.readers.extract_if(.., |(when, _)| self.satisfies(*when));
+        let satisfied = satisfied.map(|(_, mut read)| {
+            read.read(self);
+            read
+        });
+        let satisfied = satisfied.collect();
+        if !waiting.is_empty() {
+            self.waiting = Some(waiting);
+        }
+        satisfied
+    }
+}
+
+pub(crate) fn key_of(slot: u16, state: &Execution) -> ExecutionKey {
+    ExecutionKey {
+        slot,
+        namespace: state.namespace_id(),
+        kind: state.kind().number(),
+        id: Arc::clone(state.id()),
+        run_id: state.run_id(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use super::*;
+    use crate::shard::CallError;
+
+    struct Connected(Arc<AtomicUsize>);
+
+    impl StateRead for Connected {
+        fn read(&mut self, _: &Cell) {}
+        fn is_abandoned(&self) -> bool {
+            self.0.fetch_add(1, Ordering::SeqCst);
+            false
+        }
+    }
+
+    impl Answer for Connected {
+        fn send(self: Box<Self>, _: Result<(), CallError>) {}
+    }
+
+    #[test]
+    fn a_reader_costs_the_same_however_many_wait() {
+        const MANY: usize = 1000;
+        let asked = Arc::<AtomicUsize>::default();
+        let mut waiting = Waiting::default();
+        for _ in 0..MANY {
+            waiting.make_room();
+            waiting.readers.push((When::Closed, Box::new(Connected(Arc::clone(&asked)))));
+        }
+        assert!(waiting.has_waiter());
+        let asked = asked.load(Ordering::SeqCst);
+        assert!(asked < 3 * MANY, "{asked}");
+    }
+}

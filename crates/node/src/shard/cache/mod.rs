@@ -1,0 +1,358 @@
+//! The executions that a shard has in memory: by run, and the current run of each workflow id.
+//!
+//! Their estimated bytes are limited. The clock algorithm chooses which ones leave: those that were not used since its hand
+//! last came by. A run that closes leaves much sooner.
+//!
+//! A [`cell`] is one execution, with its [`envelopes`] and its [`wake_at`]. A [`reader`] reads one for a caller.
+//! [`running_attempts`] outlive their cells.
+
+pub(super) mod cell;
+pub(super) mod envelopes;
+pub(super) mod reader;
+pub(super) mod running_attempts;
+pub(super) mod wake_at;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use base::hash::{Equivalent, HashMap};
+use base::memory_budget::MemoryBudget;
+use engine::execution::{Execution, Kind};
+use engine::values::time::Timestamp;
+use store::ExecutionKey;
+use uuid::Uuid;
+
+use self::cell::{Cell, CommitId};
+use self::running_attempts::ShardAttempts;
+use super::hash_slot::SHARD_COUNT;
+
+/// What the runs of an execution have in common.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct ExecutionId {
+    pub(super) namespace: Uuid,
+    pub(super) kind: u8,
+    pub(super) id: Arc<str>,
+}
+
+/// An [`ExecutionId`] that borrows its id.
+#[derive(Clone, Copy, Hash)]
+pub(super) struct ExecutionIdRef<'a> {
+    pub(super) namespace: Uuid,
+    pub(super) kind: u8,
+    pub(super) id: &'a str,
+}
+
+impl Equivalent<ExecutionId> for ExecutionIdRef<'_> {
+    fn equivalent(&self, key: &ExecutionId) -> bool {
+        self.namespace == key.namespace && self.kind == key.kind && *self.id == *key.id
+    }
+}
+
+fn id_of(key: &ExecutionKey) -> ExecutionId {
+    ExecutionId { namespace: key.namespace, kind: key.kind, id: Arc::clone(&key.id) }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Current {
+    /// It is this one; it is in memory, or quarantined.
+    Run(Uuid),
+    /// It is gone, and the store does not know that yet.
+    Gone(Tombstone),
+}
+
+/// Why a run that was in memory must not be loaded yet: the store still has an old state of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Tombstone {
+    /// This commit deletes it.
+    Deleted(CommitId),
+    /// A step of it went wrong. This commit has its last good state.
+    Broken(CommitId),
+}
+
+impl Tombstone {
+    /// The run may be loaded once this commit is durable.
+    pub(super) fn commit(self) -> CommitId {
+        let (Self::Deleted(commit) | Self::Broken(commit)) = self;
+        commit
+    }
+}
+
+/// How many entries for removed runs the clock may have, in addition to one for each run in memory.
+const CLOCK_SLACK: usize = 1024;
+
+/// How many of the runs that closed last stay in memory. Callers read a result at once, and then rarely again. New runs use
+/// the memory of the others while it is still in the processor's caches.
+const CLOSED_KEPT: usize = 4;
+
+pub(super) struct Cache {
+    cells: HashMap<Uuid, Box<Cell>>,
+    current: HashMap<ExecutionId, Current>,
+    tombstones: HashMap<Uuid, Tombstone>,
+    /// The clock's face: every run in memory once, and some that are gone.
+    clock: VecDeque<Uuid>,
+    /// The runs that closed last, the oldest first.
+    closed: VecDeque<Uuid>,
+    bytes: usize,
+    bytes_max: usize,
+    /// For all shards together.
+    all_bytes_max: usize,
+    /// Bytes that wait in memory for workers, by namespace, in all shards.
+    waiting: Arc<MemoryBudget>,
+    /// Bytes of large runs that cannot leave memory, by namespace, in all shards.
+    pinned: Arc<MemoryBudget>,
+    attempts: ShardAttempts,
+}
+
+impl Cache {
+    /// All shards' caches have `all_bytes_max` together.
+    pub(super) fn new(
+        all_bytes_max: usize,
+        waiting: Arc<MemoryBudget>,
+        pinned: Arc<MemoryBudget>,
+        attempts: ShardAttempts,
+    ) -> Self {
+        Self {
+            cells: HashMap::default(),
+            current: HashMap::default(),
+            tombstones: HashMap::default(),
+            clock: VecDeque::new(),
+            closed: VecDeque::new(),
+            bytes: 0,
+            bytes_max: all_bytes_max,
+            all_bytes_max,
+            waiting,
+            pinned,
+            attempts,
+        }
+    }
+
+    /// Whether workers and readers may keep no more large runs of a namespace in memory.
+    pub(super) fn is_pinned_full(&self, namespace: Uuid) -> bool {
+        self.pinned.is_full(namespace)
+    }
+
+    /// Whether nothing more of a namespace may wait in memory for workers.
+    pub(super) fn is_full_for(&self, namespace: Uuid) -> bool {
+        self.waiting.is_full(namespace)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.cells.len()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Sets how many bytes this cache may have: its share, and more while the others need less.
+    pub(super) fn share(&mut self, all_bytes: impl FnOnce() -> usize) {
+        self.bytes_max = self.all_bytes_max / SHARD_COUNT as usize;
+        if self.bytes > self.bytes_max {
+            let free = (self.all_bytes_max + self.bytes).saturating_sub(all_bytes());
+            self.bytes_max = self.bytes_max.max(free);
+        }
+    }
+
+    pub(super) fn is_too_full(&self) -> bool {
+        self.bytes > self.bytes_max
+    }
+
+    pub(super) fn get(&self, run_id: Uuid) -> Option<&Cell> {
+        self.cells.get(&run_id).map(Box::as_ref)
+    }
+
+    pub(super) fn get_mut(&mut self, run_id: Uuid) -> Option<&mut Cell> {
+        self.cells.get_mut(&run_id).map(Box::as_mut)
+    }
+
+    pub(super) fn contains(&self, run_id: Uuid) -> bool {
+        self.cells.contains_key(&run_id)
+    }
+
+    /// Why a run must not be loaded, if so.
+    pub(super) fn tombstone(&self, run_id: Uuid) -> Option<Tombstone> {
+        self.tombstones.get(&run_id).copied()
+    }
+
+    pub(super) fn current(&self, id: ExecutionIdRef<'_>) -> Option<Current> {
+        self.current.get(&id).copied()
+    }
+
+    /// Takes a run into memory. If it is the current run, the one before no longer is.
+    pub(super) fn insert(&mut self, mut cell: Box<Cell>) {
+        let run_id = cell.key.run_id;
+        cell.weight = cell.estimate();
+        cell.count(&self.waiting, &self.pinned);
+        self.attempts.update(&cell);
+        self.bytes += cell.weight;
+        if cell.current {
+            let key = id_of(&cell.key);
+            if let Some(Current::Run(before)) = self.current.insert(key, Current::Run(run_id))
+                && before != run_id
+                && let Some(before) = self.cells.get_mut(&before)
+            {
+                before.current = false;
+                // Until this commit is durable, the store calls the old run current. So it must not be loaded again.
+                before.last_commit = before.last_commit.max(cell.last_commit);
+            }
+        }
+        self.tombstones.remove(&run_id);
+        // Deleted runs are still on the clock's face, and its hand moves only when the cache is too full.
+        if self.clock.len() > 2 * self.cells.len() + CLOCK_SLACK {
+            self.clock.retain(|run_id| self.cells.contains_key(run_id));
+        }
+        self.clock.push_back(run_id);
+        self.cells.insert(run_id, cell);
+    }
+
+    /// Remembers a quarantined run as the current one, unless a newer one is known.
+    pub(super) fn set_current(&mut self, key: &ExecutionKey) {
+        let current = self.current.entry(id_of(key));
+        current.or_insert(Current::Run(key.run_id));
+    }
+
+    /// Counts a run's bytes and attempts again, after a step.
+    pub(super) fn recount(&mut self, run_id: Uuid) {
+        if let Some(cell) = self.cells.get_mut(&run_id) {
+            let weight = cell.estimate();
+            self.bytes = self.bytes - cell.weight + weight;
+            cell.weight = weight;
+            self.attempts.update(cell);
+            cell.count(&self.waiting, &self.pinned);
+        }
+    }
+
+    pub(super) fn remove(&mut self, run_id: Uuid) -> Option<Box<Cell>> {
+        let cell = self.cells.remove(&run_id)?;
+        self.bytes -= cell.weight;
+        let id =
+            ExecutionIdRef { namespace: cell.key.namespace, kind: cell.key.kind, id: &cell.key.id };
+        if self.current.get(&id) == Some(&Current::Run(run_id)) {
+            self.current.remove(&id);
+        }
+        Some(cell)
+    }
+
+    /// Takes a run out of memory. It is not loaded before the tombstone's commit is durable.
+    pub(super) fn bury(&mut self, run_id: Uuid, tombstone: Tombstone) -> Option<Box<Cell>> {
+        let cell = self.remove(run_id)?;
+        self.put_tombstone(&cell.key, cell.current, tombstone);
+        Some(cell)
+    }
+
+    /// Keeps a run out of memory until the tombstone's commit is durable.
+    pub(super) fn put_tombstone(
+        &mut self,
+        key: &ExecutionKey,
+        current: bool,
+        tombstone: Tombstone,
+    ) {
+        self.attempts.remove(key.run_id);
+        self.tombstones.insert(key.run_id, tombstone);
+        if current {
+            self.current.insert(id_of(key), Current::Gone(tombstone));
+        }
+    }
+
+    /// Removes tombstones whose commits are durable.
+    pub(super) fn remove_tombstones(&mut self, durable: CommitId) {
+        if self.tombstones.is_empty() {
+            return;
+        }
+        self.tombstones.retain(|_, tombstone| tombstone.commit() > durable);
+        self.current.retain(|_, current| match current {
+            Current::Run(_) => true,
+            Current::Gone(tombstone) => tombstone.commit() > durable,
+        });
+    }
+
+    /// Takes out everything that was written after the last durable commit, and all tombstones.
+    pub(super) fn drop_undurable(&mut self, durable: CommitId) -> Vec<Cell> {
+        self.tombstones.clear();
+        self.current.retain(|_, current| matches!(current, Current::Run(_)));
+        self.drop_where(|cell| cell.last_commit > durable)
+    }
+
+    /// Takes out the runs whose state may differ from that in the store.
+    pub(super) fn drop_where(&mut self, is_lost: impl Fn(&Cell) -> bool) -> Vec<Cell> {
+        let lost = self.cells.values().filter(|cell| is_lost(cell));
+        let lost = Vec::from_iter(lost.map(|cell| cell.key.run_id));
+        lost.iter().for_each(|run_id| self.attempts.remove(*run_id));
+        lost.into_iter().filter_map(|run_id| self.remove(run_id).map(|cell| *cell)).collect()
+    }
+
+    /// Notes that a run has closed.
+    pub(super) fn closed(&mut self, run_id: Uuid) {
+        self.closed.push_back(run_id);
+    }
+
+    /// Takes out all but the latest closed runs, several at a time. A run that is still needed is left to the clock.
+    pub(super) fn evict_closed(
+        &mut self,
+        durable: CommitId,
+        now: Timestamp,
+    ) -> impl Iterator<Item = Box<Cell>> + use<> {
+        let mut evicted = Vec::new();
+        if self.closed.len() >= 2 * CLOSED_KEPT {
+            while self.closed.len() > CLOSED_KEPT
+                && let Some(run_id) = self.closed.pop_front()
+            {
+                if self
+                    .get_mut(run_id)
+                    .is_some_and(|cell| cell.last_commit <= durable && !cell.is_pinned(now))
+                {
+                    evicted.extend(self.remove(run_id));
+                }
+            }
+        }
+        evicted.into_iter()
+    }
+
+    /// Takes out a run if the cache is too full. `checks` is how far the hand may still go.
+    pub(super) fn evict(
+        &mut self,
+        durable: CommitId,
+        now: Timestamp,
+        checks: &mut usize,
+    ) -> Option<Box<Cell>> {
+        while self.is_too_full() && *checks > 0 {
+            *checks -= 1;
+            let run_id = self.clock.pop_front()?;
+            let Some(cell) = self.cells.get_mut(&run_id) else {
+                continue;
+            };
+            if !cell.touched && cell.last_commit <= durable && !cell.is_pinned(now) {
+                return self.remove(run_id);
+            }
+            cell.touched = false;
+            self.clock.push_back(run_id);
+        }
+        None
+    }
+
+    pub(super) fn into_cells(self) -> impl Iterator<Item = Box<Cell>> {
+        self.attempts.clear();
+        self.cells.into_values()
+    }
+
+    pub(super) fn runs_of(&self, kind: Kind) -> Vec<Uuid> {
+        self.cells
+            .values()
+            .filter(|cell| cell.state.kind() == kind)
+            .map(|cell| cell.key.run_id)
+            .collect()
+    }
+
+    pub(super) fn states(&self) -> impl Iterator<Item = &Execution> + '_ {
+        self.cells.values().map(|cell| &cell.state)
+    }
+
+    pub(super) fn states_mut(&mut self) -> impl Iterator<Item = &mut Execution> + '_ {
+        self.cells.values_mut().map(|cell| &mut cell.state)
+    }
+
+    /// The deadlines for which runs in memory are armed.
+    pub(super) fn armed(&self) -> impl Iterator<Item = (Timestamp, Uuid)> + '_ {
+        self.cells.values().filter_map(|cell| Some((cell.armed?, cell.key.run_id)))
+    }
+}

@@ -1,0 +1,81 @@
+//! Reading a state in two halves: the shard reads it now, and answers the reader once what it saw is durable.
+
+use engine::execution::Execution;
+use store::ExecutionKey;
+use tokio::sync::oneshot;
+
+use super::cell::{Cell, StateRead};
+use crate::shard::CallError;
+use crate::shard::answer::{Answer, AnswerTo};
+
+/// A [`StateRead`] made of a function.
+pub(crate) struct Reader<T, F> {
+    read: Option<F>,
+    seen: Option<T>,
+    answer: AnswerTo<T>,
+}
+
+impl<T, F> Reader<T, F>
+where
+    T: Send + 'static,
+    F: FnOnce(&Cell) -> T + Send + 'static,
+{
+    /// The request, and where its answer arrives.
+    pub(crate) fn of(read: F) -> (Box<dyn StateRead>, oneshot::Receiver<Result<T, CallError>>) {
+        let (answer, receiver) = oneshot::channel();
+        (Box::new(Self { read: Some(read), seen: None, answer }), receiver)
+    }
+}
+
+impl<T: Send, F: FnOnce(&Cell) -> T + Send> StateRead for Reader<T, F> {
+    fn read(&mut self, cell: &Cell) {
+        if let Some(read) = self.read.take() {
+            self.seen = Some(read(cell));
+        }
+    }
+
+    fn is_abandoned(&self) -> bool {
+        self.answer.is_closed()
+    }
+}
+
+impl<T: Send, F: Send> Answer for Reader<T, F> {
+    fn send(self: Box<Self>, outcome: Result<(), CallError>) {
+        let seen = self.seen;
+        let answer = outcome.and_then(|()| {
+            seen.ok_or_else(|| CallError::Unavailable("the execution was not read".to_owned()))
+        });
+        // The caller may have disconnected.
+        let _ = self.answer.send(answer);
+    }
+}
+
+/// What has come of the read of a cell.
+pub(crate) enum Seen<T, F> {
+    Whole(T),
+    /// The caller must still read the fold of this journal.
+    Stub(Journal, F),
+}
+
+/// A journal up to a record.
+pub(crate) struct Journal {
+    pub(crate) key: ExecutionKey,
+    pub(crate) last: u64,
+}
+
+impl Journal {
+    pub(crate) fn of(cell: &Cell) -> Self {
+        Self { key: cell.key.clone(), last: cell.state.seq() }
+    }
+}
+
+/// Keeps a read away from stubs. The caller does it then (`handle/cold.rs`).
+pub(crate) fn unless_stub<T, F>(read: F) -> impl FnOnce(&Cell) -> Seen<T, F>
+where
+    F: FnOnce(&Execution) -> T,
+{
+    move |cell| match cell.state.is_stub() {
+        true => Seen::Stub(Journal::of(cell), read),
+        false => Seen::Whole(read(&cell.state)),
+    }
+}

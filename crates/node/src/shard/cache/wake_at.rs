@@ -1,0 +1,64 @@
+//! When a run has work: for its shard while it is in memory, and for the store's index while it is not.
+
+use std::time::Duration;
+
+use engine::values::time::Timestamp;
+use store::expiry::is_expiry;
+
+use super::cell::Cell;
+
+/// The shard writes a later wake time of an open run only if the run sleeps at least this long. Otherwise the write would cost more
+/// than the load that it saves.
+const REST_MIN: Duration = Duration::from_secs(60);
+
+impl Cell {
+    /// The close time in its index row. For a run that has skipped time, it is ahead of the clock.
+    pub(crate) fn listed_close_time(&self) -> Option<Timestamp> {
+        let closed = self.state.close_time()?;
+        Some(self.state.workflow().and_then(|state| state.close_time()).unwrap_or(closed))
+    }
+
+    /// When its shard must delete a closed run, because [`expiry`](crate::shard::expiry) would come too late: at once if it is marked for
+    /// deletion, and at the end of its retention if it has skipped time. It must have delivered its messages.
+    pub(crate) fn deletion_at(&self, retention: Duration) -> Option<Timestamp> {
+        let closed = self.state.close_time().filter(|_| !self.state.has_messages())?;
+        if self.state.is_deleting() {
+            return Some(Timestamp::MIN);
+        }
+        (self.listed_close_time() > Some(closed)).then(|| closed.after(retention))
+    }
+
+    /// When the shard must check this cell.
+    pub(crate) fn deadline(&self, retention: Duration) -> Option<Timestamp> {
+        [self.state.next_deadline(), self.deletion_at(retention)].into_iter().flatten().min()
+    }
+
+    /// When the store's index must lead to this run: when it has work, or when its retention ends.
+    fn wake_at(&self, retention: Duration) -> Option<i64> {
+        let own = self.state.wake_at();
+        let (Some(closed), Some(listed)) = (self.state.close_time(), self.listed_close_time())
+        else {
+            return own.map(|at| at.0);
+        };
+        let work = [own, self.deletion_at(retention)].into_iter().flatten().min();
+        let expires = closed.after(retention);
+        if work.is_none() && !self.state.has_messages() {
+            return Some(expires.0);
+        }
+        let at = work.map_or(expires, |work| work.min(expires)).0;
+        // Otherwise nobody would load it, and it would be deleted unread.
+        Some(at - i64::from(is_expiry(listed.0, at)))
+    }
+
+    /// The wake time to write with the next record, if it must change. A stored time that is too early only costs a load.
+    pub(crate) fn wake_to_write(&self, retention: Duration, now: Timestamp) -> Option<Option<i64>> {
+        let wake = self.wake_at(retention);
+        let may_stay = match (wake, self.stored_wake) {
+            (Some(new), Some(stored)) if new > stored && self.state.is_open() => {
+                Timestamp(new).since(now) <= REST_MIN
+            }
+            (new, stored) => new == stored,
+        };
+        (!may_stay).then_some(wake)
+    }
+}

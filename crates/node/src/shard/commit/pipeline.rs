@@ -1,0 +1,295 @@
+//! The commit pipeline: the store gets writes in batches, in order. Answers and effects are held back until their batch is
+//! durable.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use bytes::Bytes;
+use clock::Clock;
+use store::{AuditEntry, Batch, Store, StoreError, StoreFuture, Write};
+use telemetry::audit::PendingEntry;
+use telemetry::call_context::CallContext;
+use telemetry::traces::SpanContext;
+use tokio::time::{Instant, Sleep, sleep};
+use uuid::Uuid;
+
+use super::release::Release;
+use super::trace::CommitSpans;
+use crate::shard::cache::cell::CommitId;
+use crate::shard::counters::Counters;
+
+/// The shard takes more requests only while fewer writes wait for the disk: a new one waits behind them.
+const WRITES_MAX: usize = 32;
+/// The same for their bytes.
+const BYTES_MAX: usize = 64 << 10;
+/// The limit for deadlines. It is separate, so that deadlines and requests do not delay each other.
+const DUE_MAX: usize = 8;
+/// After this many failed commits in a row, deadlines rest. On a full disk, they would end each epoch before expiry can use it.
+const FAILURES_MAX: u32 = 3;
+/// Longer than a round of expiry.
+const REST: Duration = Duration::from_secs(3);
+
+pub(crate) struct Pipeline {
+    shard: u32,
+    epoch: u64,
+    /// The number of the next batch, which the store does not have yet.
+    next: CommitId,
+    /// The writes in the next batch.
+    writes: Vec<Write>,
+    /// The audit entries of these writes.
+    audit: Vec<AuditEntry>,
+    /// The context of the call that the shard carries out now. The next writes belong to that call.
+    pub(crate) context: CallContext,
+    spans: CommitSpans,
+    /// What waits for the next batch.
+    releases: Vec<Release>,
+    /// Over all writes that are not durable.
+    pending: Totals,
+    /// Over the writes in the next batch.
+    gathered: Totals,
+    /// The next writes are for deadlines.
+    firing_deadlines: bool,
+    /// Batches that the store has, oldest first. Their numbers have no gaps and end before `next`.
+    flying: VecDeque<Flight>,
+    /// How often the store was unavailable since the last durable commit.
+    failures: u32,
+    /// Set while deadlines rest.
+    rest: Option<Pin<Box<Sleep>>>,
+    counters: Arc<Counters>,
+}
+
+struct Flight {
+    commit: StoreFuture<()>,
+    since: Instant,
+    namespaces: Vec<Uuid>,
+    releases: Vec<Release>,
+    totals: Totals,
+}
+
+/// Totals over some writes.
+#[derive(Default, Clone, Copy)]
+struct Totals {
+    writes: usize,
+    bytes: usize,
+    /// Writes for deadlines.
+    due: usize,
+}
+
+impl Totals {
+    fn of(write: &Write, is_due: bool) -> Self {
+        let record = write.record.as_ref().map_or(0, |record| record.bytes.len());
+        let snapshot = write.snapshot.as_ref().map_or(0, |snapshot| snapshot.bytes.len());
+        Self {
+            writes: 1,
+            bytes: record
+                + snapshot
+                + write
+                    .owned_rows
+                    .iter()
+                    .flat_map(|(_, value)| value)
+                    .map(Bytes::len)
+                    .sum::<usize>(),
+            due: is_due.into(),
+        }
+    }
+
+    fn add(&mut self, other: Self) {
+        self.writes += other.writes;
+        self.bytes += other.bytes;
+        self.due += other.due;
+    }
+
+    fn take_away(&mut self, other: Self) {
+        self.writes -= other.writes;
+        self.bytes -= other.bytes;
+        self.due -= other.due;
+    }
+}
+
+impl Pipeline {
+    pub(crate) fn new(shard: u32, counters: Arc<Counters>) -> Self {
+        Self {
+            shard,
+            epoch: 0,
+            next: 1,
+            writes: Vec::new(),
+            audit: Vec::new(),
+            context: CallContext::default(),
+            spans: CommitSpans::default(),
+            releases: Vec::new(),
+            pending: Totals::default(),
+            gathered: Totals::default(),
+            firing_deadlines: false,
+            flying: VecDeque::new(),
+            failures: 0,
+            rest: None,
+            counters,
+        }
+    }
+
+    pub(crate) fn set_epoch(&mut self, epoch: u64) {
+        self.epoch = epoch;
+    }
+
+    /// 0 before the first epoch.
+    pub(crate) fn epoch(&self) -> u64 {
+        self.epoch
+    }
+
+    pub(crate) fn durable(&self) -> CommitId {
+        // Far fewer than 2^64 batches fly.
+        self.next - 1 - self.flying.len() as u64
+    }
+
+    /// The commit that gets the next write.
+    pub(crate) fn next(&self) -> CommitId {
+        self.next
+    }
+
+    /// Whether the shard should take more requests. If not, it asks again when a commit is durable.
+    pub(crate) fn has_room(&self) -> bool {
+        self.pending.writes < WRITES_MAX && self.pending.bytes < BYTES_MAX
+    }
+
+    /// Whether the shard should take more reports of workers.
+    pub(crate) fn has_room_for_reports(&self) -> bool {
+        self.pending.writes < 4 * WRITES_MAX && self.pending.bytes < 4 * BYTES_MAX
+    }
+
+    /// Whether the shard should fire more deadlines.
+    pub(crate) fn has_room_for_due(&self) -> bool {
+        self.pending.due < DUE_MAX && self.rest.is_none()
+    }
+
+    /// Says whether the next writes are for deadlines.
+    pub(crate) fn set_firing_deadlines(&mut self, firing: bool) {
+        self.firing_deadlines = firing;
+    }
+
+    /// Whether everything is durable.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.writes.is_empty() && self.flying.is_empty()
+    }
+
+    /// Puts a write into the next batch, with the audit entry of the present call. Returns the number of its commit.
+    pub(crate) fn write(&mut self, write: Write) -> CommitId {
+        let totals = Totals::of(&write, self.firing_deadlines);
+        self.pending.add(totals);
+        self.gathered.add(totals);
+        self.writes.push(write);
+        if let Some(call) = &self.context.trace {
+            self.spans.add(call);
+        }
+        if let Some(entry) = self.context.audit.take() {
+            self.audit(&entry);
+        }
+        self.next
+    }
+
+    /// Says that the next batch has a write of an earlier call.
+    pub(crate) fn add_context(&mut self, context: CallContext) {
+        context.trace.inspect(|call| self.spans.add(call));
+        context.audit.inspect(|entry| self.audit(entry));
+    }
+
+    /// The span of the present call, for the tasks that it makes ready.
+    pub(crate) fn span(&self) -> Option<Arc<SpanContext>> {
+        self.context.trace.as_ref().map(|call| Arc::clone(call.context()))
+    }
+
+    /// Puts an audit entry into the next batch, which has the write that the entry is about.
+    pub(crate) fn audit(&mut self, entry: &PendingEntry) {
+        entry.move_to(&mut self.audit);
+    }
+
+    /// Holds something back until a commit is durable, or returns it if the commit is durable.
+    pub(crate) fn hold(&mut self, until: CommitId, release: Release) -> Option<Release> {
+        let durable = self.durable();
+        if until <= durable {
+            return Some(release);
+        }
+        if until >= self.next {
+            self.releases.push(release);
+            return None;
+        }
+        let index = usize::try_from(until - durable - 1).unwrap_or(usize::MAX);
+        match self.flying.get_mut(index) {
+            Some(flight) => flight.releases.push(release),
+            // Numbers between the durable and the next one are all in flight.
+            None => self.releases.push(release),
+        }
+        None
+    }
+
+    /// Gives the next batch to the store, unless it is empty.
+    pub(crate) fn flush(&mut self, store: &dyn Store, clock: &dyn Clock) {
+        if self.writes.is_empty() {
+            return;
+        }
+        clock.commits(store);
+        let namespaces = self.writes.iter().map(|write| write.key.namespace);
+        let mut namespaces: Vec<_> = namespaces.collect();
+        namespaces.dedup();
+        let batch = Batch {
+            shard: self.shard,
+            epoch: self.epoch,
+            writes: std::mem::take(&mut self.writes),
+            audit: std::mem::take(&mut self.audit),
+        };
+        self.flying.push_back(Flight {
+            commit: self.spans.commit(store, batch),
+            since: Instant::now(),
+            namespaces,
+            releases: std::mem::take(&mut self.releases),
+            totals: std::mem::take(&mut self.gathered),
+        });
+        self.next += 1;
+    }
+
+    /// Waits for the oldest batch, or for the end of a rest. Returns what waited for it.
+    pub(crate) fn poll_durable(
+        &mut self,
+        context: &mut Context<'_>,
+    ) -> Poll<Result<Vec<Release>, StoreError>> {
+        if self.rest.take_if(|rest| rest.as_mut().poll(context).is_ready()).is_some() {
+            return Poll::Ready(Ok(Vec::new()));
+        }
+        let Some(oldest) = self.flying.front_mut() else {
+            // The shard asks again after it has flushed.
+            return Poll::Pending;
+        };
+        let outcome = ready!(oldest.commit.as_mut().poll(context));
+        let is_unavailable = matches!(outcome, Err(StoreError::Unavailable { .. }));
+        self.failures = if is_unavailable { self.failures.saturating_add(1) } else { 0 };
+        self.rest = (self.failures >= FAILURES_MAX).then(|| Box::pin(sleep(REST)));
+        outcome?;
+        let releases = std::mem::take(&mut oldest.releases);
+        self.pending.take_away(oldest.totals);
+        self.counters.committed(oldest.since.elapsed());
+        self.counters.wrote(&oldest.namespaces);
+        self.flying.pop_front();
+        Poll::Ready(Ok(releases))
+    }
+
+    /// Drops everything that is not durable. Returns what waited for it. The store refuses all batches in flight, so the shard
+    /// must open a new epoch.
+    pub(crate) fn abort(&mut self) -> Vec<Release> {
+        self.writes.clear();
+        self.audit.clear();
+        self.spans = CommitSpans::default();
+        self.pending = Totals::default();
+        self.gathered = Totals::default();
+        let mut broken = Vec::new();
+        for flight in self.flying.drain(..) {
+            // A commit that has failed may be in the store nevertheless.
+            self.counters.wrote(&flight.namespaces);
+            broken.extend(flight.releases);
+        }
+        broken.append(&mut self.releases);
+        self.next += 1;
+        broken
+    }
+}

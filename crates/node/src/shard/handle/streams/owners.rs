@@ -1,0 +1,215 @@
+//! Finds out what has become of the owner of a stream. Owners know nothing of their streams, so those without any pay nothing.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::Namespace;
+use engine::execution::{Execution, Kind, Reply, set_of};
+use engine::jobs::read;
+use engine::streams::{Address, Input, Outline, Owner, Run, Undo, View, Work};
+use engine::values::rejection::Rejection;
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+use super::Streams;
+use crate::shard::CallError;
+use crate::shard::cache::cell::When;
+use crate::shard::handle::target;
+
+/// A reader watches the owner only after this much silence. For a job, the pauses then grow to the second value.
+const WATCH_PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+
+impl Streams {
+    /// The run or the job that an address names. `None` if it names none, or a job that is gone.
+    pub(super) async fn named_owner(
+        &self,
+        namespace: &Arc<Namespace>,
+        address: &Address,
+    ) -> Result<Option<Owner>, CallError> {
+        match (address.execution(), address.job()) {
+            (Some(execution), _) => {
+                let run = self.run(namespace, execution, address.run_id()).await?;
+                Ok(Some(run.ok_or_else(|| address.no_owner())?.0))
+            }
+            (None, Some(job)) => Ok(self
+                .shards
+                .read_set(namespace, set_of(job.0), |found| read::owner(job, found))
+                .await??),
+            (None, None) => Ok(None),
+        }
+    }
+
+    /// An owner as it is now. For a workflow, that is the last run of its chain. `None` if it is gone.
+    pub(super) async fn owner_now(
+        &self,
+        namespace: &Arc<Namespace>,
+        address: &Address,
+        known: &Owner,
+    ) -> Result<Option<Owner>, CallError> {
+        let is_same = |owner: &Owner| owner.incarnation == known.incarnation;
+        let Some(execution) = address.execution() else {
+            return Ok(self.named_owner(namespace, address).await?.filter(is_same));
+        };
+        let current = self.run(namespace, execution, None).await?;
+        let mut last = current.map(|(owner, _)| owner).filter(is_same);
+        let mut next = known.run_id().filter(|_| last.is_none());
+        while next.is_some() {
+            let Some((owner, after)) = self.run(namespace, execution, next).await? else {
+                return Ok(None);
+            };
+            (last, next) = (Some(owner), after);
+        }
+        Ok(last)
+    }
+
+    /// A run, and the one that has taken its place.
+    async fn run(
+        &self,
+        namespace: &Arc<Namespace>,
+        execution: (Kind, &str),
+        run_id: Option<Uuid>,
+    ) -> Result<Option<(Owner, Option<Uuid>)>, CallError> {
+        self.ask_run(namespace, execution, run_id, Execution::as_owner).await
+    }
+
+    /// `None` if the run is gone.
+    async fn ask_run<T: Send + 'static>(
+        &self,
+        namespace: &Arc<Namespace>,
+        (kind, id): (Kind, &str),
+        run_id: Option<Uuid>,
+        ask: impl FnOnce(&Execution) -> Option<T> + Send + 'static,
+    ) -> Result<Option<T>, CallError> {
+        match self
+            .shards
+            .read_cell(target(namespace, kind, id.into(), run_id), move |it| ask(&it.state))
+            .await
+        {
+            Err(CallError::Rejected(rejection)) if rejection != Rejection::Quarantined => Ok(None),
+            seen => seen,
+        }
+    }
+
+    /// The work of a stream's owner that a producer may be part of.
+    pub(super) async fn work_of(
+        &self,
+        namespace: &Arc<Namespace>,
+        stream: &Outline,
+        producer: &str,
+    ) -> Result<Work, CallError> {
+        let (address, run_id) = (stream.address(), stream.owner().and_then(Owner::run_id));
+        if let Some(job) = address.job() {
+            let read =
+                self.shards.read_set(namespace, set_of(job.0), |found| read::dispatch(job, found));
+            return Ok(read.await??.into());
+        }
+        let Some(execution) = address.execution() else { return Ok(Work::default()) };
+        let producer = producer.to_owned();
+        let work = self.ask_run(namespace, execution, run_id, move |it| Some(it.work(&producer)));
+        Ok(work.await?.unwrap_or_default())
+    }
+
+    /// Marks the producers whose work a workflow does again, after it has come from the run `known` to `current`. Nothing was appended
+    /// in the runs between them.
+    async fn undo_runs(
+        &self,
+        namespace: &Arc<Namespace>,
+        stream: &Outline,
+        (known, current): (Uuid, Uuid),
+    ) -> Result<(), CallError> {
+        let address = stream.address();
+        let Some(execution) = address.execution() else { return Ok(()) };
+        let next = self.run(namespace, execution, Some(known)).await?.and_then(|(_, next)| next);
+        let mut runs = Vec::new();
+        for run_id in [known, current].into_iter().chain(next.filter(|next| *next != current)) {
+            runs.extend(self.ask_run(namespace, execution, Some(run_id), Execution::as_run).await?);
+        }
+        if !runs.iter().any(Run::repeats_work) {
+            return Ok(());
+        }
+        self.undo(namespace, stream, Undo::WorkOf { runs, known: known.to_string() }).await
+    }
+
+    pub(super) async fn undo(
+        &self,
+        namespace: &Arc<Namespace>,
+        stream: &Outline,
+        undo: Undo,
+    ) -> Result<(), CallError> {
+        let input = Input::Undo(Arc::new(undo));
+        loop {
+            match self.step_stream(namespace, stream, input.clone()).await {
+                Ok(Reply::Appended(_)) => {}
+                Ok(_) | Err(CallError::Rejected(Rejection::Stream { .. })) => return Ok(()),
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Callers do not get a stream that has expired, even before it is deleted.
+    pub(super) fn has_expired(&self, namespace: &Namespace, stream: &Outline) -> bool {
+        stream.has_expired(namespace.retention, self.shards.clock().now())
+    }
+
+    /// A stream after it has learnt what has become of its owner. `None` if it is gone.
+    pub(super) async fn settled(
+        &self,
+        namespace: &Arc<Namespace>,
+        view: Option<View>,
+        from: u64,
+    ) -> Result<Option<View>, CallError> {
+        let Some(mut view) = view else { return Ok(None) };
+        let mut news = None;
+        if let Some(known) = view.owner() {
+            let seen = self.owner_now(namespace, &view.address(), known).await?;
+            let runs = known.run_id().zip(seen.as_ref().and_then(Owner::run_id));
+            // The marks come before the news, so that the next call completes them after a crash.
+            if let Some(runs) = runs.filter(|(known, seen)| known != seen && view.has_producers()) {
+                Box::pin(self.undo_runs(namespace, &view, runs)).await?;
+            }
+            news = view.news(seen);
+        }
+        // Reads of others renew a TTL without a record.
+        let may_be_stale = news.is_some() || self.has_expired(namespace, &view);
+        if let Some(news) = news {
+            match self.step_stream(namespace, &view, news).await {
+                Ok(_) | Err(CallError::Rejected(Rejection::Stream { .. })) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        if may_be_stale {
+            let Some(fresh) = self.view(namespace, &view.id, Some(view.run_id), from).await? else {
+                return Ok(None);
+            };
+            view = fresh;
+        }
+        Ok(Some(view).filter(|view| !self.has_expired(namespace, view)))
+    }
+
+    /// Returns when the caller should check an open owner again. Its stream has had no append for `silence`.
+    pub(super) async fn owner_may_have_ended(
+        &self,
+        namespace: &Arc<Namespace>,
+        address: &Address,
+        known: &Owner,
+        mut silence: Duration,
+    ) {
+        if let Some((kind, id)) = address.execution() {
+            // While tokens flow, readers cost the owner nothing.
+            sleep(WATCH_PAUSE.0).await;
+            let owner = target(namespace, kind, id.into(), known.run_id());
+            let until = Instant::now() + Duration::from_secs(3600);
+            return drop(self.shards.read_cell_when(owner, When::Closed, until, |_| ()).await);
+        }
+        loop {
+            let pause = (silence / 2).clamp(WATCH_PAUSE.0, WATCH_PAUSE.1);
+            sleep(pause).await;
+            silence += pause;
+            let _turn = self.job_watches.acquire().await;
+            let job = self.owner_now(namespace, address, known).await;
+            if !job.is_ok_and(|job| job.is_some_and(|job| job.is_open())) {
+                return;
+            }
+        }
+    }
+}

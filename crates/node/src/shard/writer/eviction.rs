@@ -1,0 +1,48 @@
+//! Runs leave memory, and are loaded again in time for their next deadline.
+
+use engine::values::time::Timestamp;
+
+use super::{REQUESTS_MAX, Shard};
+use crate::shard::cache::cell::Cell;
+use crate::shard::counters::Counters;
+
+/// Runs that the shard considers for eviction in one round: more than it can load.
+const EVICTION_CHECKS: usize = 4 * REQUESTS_MAX;
+
+impl Shard {
+    /// Evicts runs that have closed, and others while the cache is too full.
+    pub(super) fn evict_some(&mut self, now: Timestamp) {
+        for cell in self.cache.evict_closed(self.pipeline.durable(), now) {
+            self.evicted(cell, now);
+        }
+        self.counters.set_cached(self.id, self.cache.len(), self.cache.bytes());
+        self.cache.share(|| self.counters.cached_bytes());
+        if self.cache.is_too_full() {
+            let durable = self.pipeline.durable();
+            let mut checks = EVICTION_CHECKS;
+            while let Some(cell) = self.cache.evict(durable, now, &mut checks) {
+                self.evicted(cell, now);
+            }
+            self.counters.set_cached(self.id, self.cache.len(), self.cache.bytes());
+        }
+        if self.deadlines.is_stale(self.cache.len()) {
+            self.deadlines.rebuild(self.cache.armed());
+        }
+    }
+
+    /// Asks `wake_ups` to load a run that has left memory in time for its next deadline.
+    fn evicted(&mut self, cell: Box<Cell>, now: Timestamp) {
+        Counters::add(&self.counters.evictions, 1);
+        if cell.state.has_offers() {
+            self.offered_until.insert(cell.key.run_id, now);
+        }
+        if !cell.state.is_open() && cell.last_commit > 0 {
+            self.expiry.left_changed(cell.key.run_id);
+        }
+        if let Some(at) = cell.deadline(self.retention(cell.key.namespace)) {
+            // The shard may have postponed it.
+            let at = cell.armed.map_or(at, |armed| at.max(armed));
+            self.sleeps(at, cell.stored_wake, cell.key);
+        }
+    }
+}

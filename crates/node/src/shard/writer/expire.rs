@@ -1,0 +1,76 @@
+//! A shard's part of [`expiry`](crate::shard::expiry): it deletes the runs of a group, unless it knows better than the index.
+
+use super::Shard;
+use super::quarantine::Broken;
+use crate::shard::cache::{ExecutionIdRef, Tombstone};
+use crate::shard::expiry::scans::keeps_alike;
+use crate::shard::inbox::expired::Due;
+
+enum Verdict {
+    /// It is deleted, or it has messages. Then the write for its last answer tells the task of it.
+    Done,
+    /// Only its journal says whether it has messages.
+    Loading,
+    Again,
+}
+
+impl Shard {
+    /// Deletes the runs of the present group, or those of them that are loaded.
+    pub(super) fn expire_group(&mut self) {
+        // When the shard is at work again, the task reads all of its runs again.
+        let Some(mut group) = self.expiry.group.take().filter(|_| self.is_at_work()) else {
+            return;
+        };
+        for due in std::mem::take(&mut group.runs) {
+            let run_id = due.run.key.run_id;
+            match self.expire(&due, group.is_loading) {
+                Verdict::Done => group.commit = group.commit.max(self.last_commit(run_id)),
+                Verdict::Loading => group.runs.push(due),
+                Verdict::Again => group.again.push(due),
+            }
+        }
+        if group.runs.is_empty() {
+            self.answer(group.commit, group.answer, Ok(group.again));
+        } else {
+            group.is_loading = true;
+            self.expiry.group = Some(group);
+        }
+    }
+
+    fn expire(&mut self, due: &Due, has_asked: bool) -> Verdict {
+        let (run, key) = (&due.run, &due.run.key);
+        let present = self.namespace(key.namespace).known();
+        if !present.is_some_and(|present| keeps_alike(&present, &due.namespace)) {
+            return Verdict::Again;
+        }
+        if self.cache.contains(key.run_id) {
+            self.remove_if_silent(key.run_id);
+            return Verdict::Done;
+        }
+        let broken = self.quarantine.get(key.run_id);
+        if let Some(Broken::Quarantined(run)) = broken {
+            self.delete_unread(&run.clone());
+            return Verdict::Done;
+        }
+        let needs_journal = !run.is_silent() || broken.is_some();
+        let id = ExecutionIdRef { namespace: key.namespace, kind: key.kind, id: &key.id };
+        // A load that has begun before the deletion would bring the run back into memory.
+        if self.loads.is_loading(id) {
+            return if needs_journal { Verdict::Loading } else { Verdict::Again };
+        }
+        if has_asked
+            || self.cache.tombstone(key.run_id).is_some()
+            || !self.expiry.is_unchanged(key.run_id)
+        {
+            return Verdict::Again;
+        }
+        if needs_journal {
+            self.wake(key.clone(), None);
+            return self.expire(due, true);
+        }
+        let commit = self.write_deletion(key.clone());
+        let is_current = run.current && self.cache.current(id).is_none();
+        self.cache.put_tombstone(key, is_current, Tombstone::Deleted(commit));
+        Verdict::Done
+    }
+}

@@ -1,0 +1,234 @@
+//! Loading executions from the store. Calls for them are parked meanwhile.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use base::hash::HashMap;
+use engine::execution::{Execution, JournalError, history_of};
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use futures_util::{FutureExt as _, TryFutureExt as _};
+use store::{BoxFuture, ExecutionKey, Loaded, Store, StoreError, StoreFuture};
+
+use crate::shard::cache::cell::Cell;
+use crate::shard::cache::envelopes::{Unpacked, has_envelopes, unpack};
+use crate::shard::cache::{ExecutionId, ExecutionIdRef};
+use crate::shard::inbox::call::{Call, Target};
+use crate::shard::journal::{Damage, next_records};
+
+/// The store's answer: `None` if there is no such run.
+pub(super) type LoadResult = Result<Option<Fetched>, StoreError>;
+
+/// A run as a load has found it.
+pub(super) struct Fetched {
+    pub(super) stored: Loaded,
+    /// Set once a journal with envelopes is folded: the outcome, or how the journal is damaged.
+    unpacked: Option<Result<Box<Unpacked>, Damage>>,
+}
+
+impl From<Loaded> for Fetched {
+    fn from(stored: Loaded) -> Self {
+        Self { stored, unpacked: None }
+    }
+}
+
+/// A finished load: what was loaded, the answer, and the calls that waited for it.
+pub(super) type LoadEnded = (Target, LoadResult, VecDeque<(Target, Call)>);
+
+/// Loads under way. While a run is loaded, all calls for its id wait, so that they stay in order.
+pub(super) struct Loads {
+    store: Arc<dyn Store>,
+    under_way: FuturesUnordered<BoxFuture<(Target, LoadResult)>>,
+    parked: HashMap<ExecutionId, VecDeque<(Target, Call)>>,
+}
+
+impl Loads {
+    pub(super) fn new(store: Arc<dyn Store>) -> Self {
+        Self { store, under_way: FuturesUnordered::new(), parked: HashMap::default() }
+    }
+
+    /// Parks a call if its id is being loaded; else returns it.
+    pub(super) fn park(&mut self, target: Target, call: Call) -> Option<(Target, Call)> {
+        if self.parked.is_empty() {
+            return Some((target, call));
+        }
+        match self.parked.get_mut(&target.id()) {
+            Some(queue) => {
+                queue.push_back((target, call));
+                None
+            }
+            None => Some((target, call)),
+        }
+    }
+
+    /// Whether calls for this id are parked.
+    pub(super) fn is_loading(&self, id: ExecutionIdRef<'_>) -> bool {
+        self.parked.contains_key(&id)
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.under_way.is_empty()
+    }
+
+    /// Asks the store for a run. `None` means that the store does not answer at once: calls for this id must be parked.
+    pub(super) fn begin(&mut self, target: &Target) -> Option<LoadResult> {
+        let store = Arc::clone(&self.store);
+        let (slot, namespace, kind) = (target.slot, target.namespace.id, target.kind);
+        let id = Arc::clone(&target.id);
+        let load: StoreFuture<Option<Loaded>> = match target.run_id {
+            Some(run_id) => store.load(&ExecutionKey { slot, namespace, kind, id, run_id }),
+            None => {
+                let mut current = store.current(slot, namespace, kind, &id);
+                match (&mut current).now_or_never() {
+                    Some(Ok(None)) => return Some(Ok(None)),
+                    Some(Err(error)) => return Some(Err(error)),
+                    Some(Ok(Some(key))) => store.load(&key),
+                    None => Box::pin(async move {
+                        match current.await? {
+                            Some(key) => store.load(&key).await,
+                            None => Ok(None),
+                        }
+                    }),
+                }
+            }
+        };
+        self.follow(target, load.map_ok(|loaded| loaded.map(Fetched::from)))
+    }
+
+    /// Reads a journal from its beginning, because its snapshot cannot be used.
+    pub(super) fn begin_whole(&mut self, target: &Target, loaded: Loaded) -> Option<LoadResult> {
+        let load = read_whole(Arc::clone(&self.store), loaded);
+        self.follow(target, Box::pin(load))
+    }
+
+    /// Folds a journal that has envelopes, outside the shard.
+    pub(super) fn begin_unpack(&mut self, target: &Target, stored: Loaded) -> Option<LoadResult> {
+        let unpacked = unpack(Arc::clone(&self.store), stored.clone());
+        let load = unpacked.map_ok(|unpacked| Some(Fetched { stored, unpacked: Some(unpacked) }));
+        self.follow(target, Box::pin(load))
+    }
+
+    fn follow(
+        &mut self,
+        target: &Target,
+        mut load: impl Future<Output = LoadResult> + Unpin + Send + 'static,
+    ) -> Option<LoadResult> {
+        if let Some(result) = (&mut load).now_or_never() {
+            return Some(result);
+        }
+        self.parked.entry(id_of(target)).or_default();
+        let target = target.clone();
+        self.under_way.push(Box::pin(async move { (target, load.await) }));
+        None
+    }
+
+    pub(super) fn poll_loaded(&mut self, context: &mut Context<'_>) -> Poll<LoadEnded> {
+        match self.under_way.poll_next_unpin(context) {
+            Poll::Ready(Some((target, result))) => {
+                let waiting = self.parked.remove(&target.id()).unwrap_or_default();
+                Poll::Ready((target, result, waiting))
+            }
+            Poll::Ready(None) | Poll::Pending => Poll::Pending,
+        }
+    }
+
+    /// Forgets all loads. Returns the calls that waited for them.
+    pub(super) fn abort(&mut self) -> Vec<(Target, Call)> {
+        self.under_way = FuturesUnordered::new();
+        self.parked.drain().flat_map(|(_, queue)| queue).collect()
+    }
+}
+
+/// Replaces a snapshot by all records of the journal.
+async fn read_whole(store: Arc<dyn Store>, mut loaded: Loaded) -> LoadResult {
+    loaded.snapshot = None;
+    loaded.records.clear();
+    loop {
+        let from = loaded.records.last().map_or(1, |(seq, _)| seq + 1);
+        let records = next_records(store.as_ref(), &loaded.key, from, u64::MAX >> 1).await?;
+        if records.is_empty() {
+            return Ok(Some(loaded.into()));
+        }
+        loaded.records.extend(records);
+    }
+}
+
+fn id_of(target: &Target) -> ExecutionId {
+    ExecutionId { namespace: target.namespace.id, kind: target.kind, id: Arc::clone(&target.id) }
+}
+
+/// Why a journal does not become a state.
+pub(super) enum FoldError {
+    /// The snapshot is of another version, or does not fit the journal, which must be read from its beginning.
+    Snapshot(Box<Loaded>),
+    /// The shard does not fold it itself.
+    Envelopes(Box<Loaded>),
+    Damaged(Damage),
+}
+
+/// Folds what the store gave into a cell.
+pub(super) fn fold(Fetched { stored, unpacked }: Fetched) -> Result<Box<Cell>, FoldError> {
+    let (current, stored_wake) = (stored.row.current, stored.wake_at);
+    let mut cell = match unpacked {
+        Some(unpacked) => cell_of(stored.key, *unpacked.map_err(FoldError::Damaged)?),
+        None if has_envelopes(&stored) => return Err(FoldError::Envelopes(Box::new(stored))),
+        None => fold_plain(stored)?,
+    };
+    cell.current = current;
+    cell.stored_wake = stored_wake;
+    Ok(cell)
+}
+
+fn cell_of(key: ExecutionKey, unpacked: Unpacked) -> Box<Cell> {
+    let Unpacked { state, packer, tail, since, snapshot_cost } = unpacked;
+    let mut cell = Box::new(Cell::new(state, key));
+    cell.packer = cell.was_open.then(|| Box::new(packer));
+    cell.tail = tail;
+    (cell.records_since, cell.bytes_since) = since;
+    cell.snapshot_bytes = snapshot_cost;
+    #[cfg(debug_assertions)]
+    {
+        cell.journal = None;
+    }
+    cell
+}
+
+fn fold_plain(mut loaded: Loaded) -> Result<Box<Cell>, FoldError> {
+    let state = Execution::load_or_stub(
+        loaded.key.kind,
+        Arc::clone(&loaded.key.id),
+        loaded.key.run_id,
+        loaded.snapshot.as_ref().map(|snapshot| snapshot.bytes.clone()),
+        &mut loaded.records.iter().map(|(_, bytes)| bytes.clone()),
+    );
+    let last = loaded.records.last().map(|(seq, _)| *seq);
+    let last = last.or(loaded.snapshot.as_ref().map(|snapshot| snapshot.seq));
+    let state = match state {
+        // The state counts the records, so they have no gap.
+        Ok(state) if Some(state.seq()) == last => state,
+        Ok(_) | Err(JournalError::Snapshot { .. }) if loaded.snapshot.take().is_some() => {
+            return Err(FoldError::Snapshot(Box::new(loaded)));
+        }
+        Ok(_) => return Err(FoldError::Damaged(Damage::RecordsMissing)),
+        Err(error) => return Err(FoldError::Damaged(error.into())),
+    };
+    let Loaded { key, snapshot, records, .. } = loaded;
+    let snapshot_bytes = snapshot.map_or(0, |snapshot| snapshot.bytes.len());
+    let mut cell = Box::new(Cell::new(state, key));
+    cell.records_since = u32::try_from(records.len()).unwrap_or(u32::MAX);
+    cell.bytes_since = records.iter().map(|(_, bytes)| bytes.len()).sum();
+    cell.snapshot_bytes = snapshot_bytes;
+    #[cfg(debug_assertions)]
+    {
+        cell.journal =
+            (snapshot_bytes == 0).then(|| records.iter().map(|(_, bytes)| bytes.clone()).collect());
+    }
+    let kind = cell.key.kind;
+    // The engine has just folded these records, so they decode.
+    let newest_first = records
+        .into_iter()
+        .rev()
+        .map_while(|(seq, bytes)| Some((seq, history_of(kind, bytes).ok()?)));
+    cell.tail.fill(newest_first, cell.state.next_event_id());
+    Ok(cell)
+}

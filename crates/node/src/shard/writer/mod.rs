@@ -1,0 +1,453 @@
+//! A shard: the single writer of its executions. A plain loop over its inbox.
+//!
+//! Each round carries out what has become durable, takes a bounded number of calls, does what is due, loads a few runs that
+//! have work, and gives the store everything that it has written as one batch. While the store has enough to write, requests
+//! and deadlines wait, and namespaces take turns.
+//!
+//! - [`serve`]: finds the execution of a call. [`load`], [`eviction`]: how executions enter and leave memory.
+//! - [`step`], [`start`], [`read`], [`query`], [`update`], [`reset`], [`delete`], [`expire`]: what is done to an execution.
+//! - [`row_owners`]: queue sets and event buses. [`permits`]: limit rules. [`outbox`]: messages to send again.
+//! - [`deadlines`], [`fire`], [`sleep`]: when there is work. [`epoch`], [`quarantine`]: what follows from failures.
+
+mod deadlines;
+mod delete;
+mod epoch;
+mod eviction;
+mod expire;
+mod fire;
+mod load;
+mod outbox;
+mod permits;
+mod quarantine;
+mod query;
+mod read;
+mod reset;
+mod row_owners;
+mod serve;
+mod sleep;
+mod start;
+mod step;
+mod update;
+
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use base::fair_queue::FairQueue;
+use base::hash::HashMap;
+use base::memory_budget::MemoryBudget;
+use clock::Clock;
+use engine::execution::Execution;
+use engine::values::downtime::Downtime;
+use engine::values::limits::Limits;
+use engine::values::time::Timestamp;
+use store::{ExecutionKey, Store};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, Sleep, sleep_until};
+use uuid::Uuid;
+
+use self::deadlines::Deadlines;
+use self::epoch::Epoch;
+use self::load::Loads;
+use self::permits::by_run::PermitsByRun;
+use self::quarantine::Quarantine;
+use super::CallError;
+use super::answer::{AnswerTo, Decided};
+use super::cache::Cache;
+use super::cache::cell::{CommitId, Waiting};
+use super::cache::running_attempts::RunningAttempts;
+use super::commit::pipeline::Pipeline;
+use super::commit::release::{Outside, Release};
+use super::counters::Counters;
+use super::expiry::news::Expiry;
+use super::expiry::of_shard::ShardExpiry;
+use super::inbox::call::{Call, InboxEntry, Target, WakeUp, WakeUpPermit};
+use super::sequencer::Sequencer;
+use super::wake_ups::Note;
+use crate::formats::Formats;
+use crate::lost_commits::LostCommits;
+use crate::registry::namespaces::NamespaceLookup;
+
+/// Requests taken in one round, and so at most in one batch.
+const REQUESTS_MAX: usize = 64;
+/// Calls received in one round. Requests that do not fit into the round wait, and namespaces take turns.
+const RECEIVED_MAX: usize = 1024;
+/// Runs with work that are loaded in one round.
+const WAKE_MAX: usize = 4;
+/// The longest sleep while the shard has a deadline. The wall clock may jump, and a sleep does not notice that.
+const SLEEP_MAX: Duration = Duration::from_secs(30);
+
+/// What all shards are made of.
+#[derive(Clone)]
+pub(super) struct Parts {
+    pub(super) store: Arc<dyn Store>,
+    pub(super) outside: Outside,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) seed: u64,
+    pub(super) limits: Arc<Limits>,
+    pub(super) formats: Formats,
+    /// For all shards together.
+    pub(super) cache_bytes_max: usize,
+    pub(super) waiting: Arc<MemoryBudget>,
+    pub(super) pinned: Arc<MemoryBudget>,
+    pub(super) attempts: RunningAttempts,
+    pub(super) counters: Arc<Counters>,
+    pub(super) expiry: Expiry,
+    pub(super) lost_commits: LostCommits,
+}
+
+pub(super) struct Shard {
+    id: u32,
+    store: Arc<dyn Store>,
+    outside: Outside,
+    clock: Arc<dyn Clock>,
+    seed: u64,
+    limits: Arc<Limits>,
+    formats: Formats,
+    counters: Arc<Counters>,
+    lost_commits: LostCommits,
+
+    cache: Cache,
+    pipeline: Pipeline,
+    loads: Loads,
+    /// Requests that wait until there is room in the pipeline.
+    requests: FairQueue<Uuid, (Target, Call)>,
+    deadlines: Deadlines,
+    /// Open runs to load.
+    waking: VecDeque<WakeUp>,
+    expiry: ShardExpiry,
+    sequencer: Sequencer,
+    /// Messages of runs in this shard to send again, and when.
+    resend: VecDeque<(Timestamp, ExecutionKey, u64)>,
+    /// Runs that left memory while matching held their tasks, and when they left. Tasks from before that time are not
+    /// offered again when the run is loaded.
+    offered_until: HashMap<Uuid, Timestamp>,
+    permits: PermitsByRun,
+    quarantine: Quarantine,
+    /// The time before this shard began to serve, or in which the process was frozen.
+    downtime: Downtime,
+    /// The queue sets that have tasks or wait for rows, in the order of their turns.
+    busy_owners: VecDeque<Uuid>,
+    /// This round has offered tasks that are not durable yet.
+    expects_claims: bool,
+    epoch: Epoch,
+    /// The last field, so that those who wait for the end hear of it after all else is dropped.
+    shutdown: Shutdown,
+}
+
+/// How far a shard is with leaving this node.
+#[derive(Default)]
+struct Shutdown {
+    /// The shard is about to move to another node.
+    is_draining: bool,
+    /// Dropped when no worker has a workflow task any more.
+    drained: Option<oneshot::Sender<()>>,
+    /// Dropped when the shard has ended.
+    stopping: Option<oneshot::Sender<()>>,
+}
+
+impl Shard {
+    /// The shard drops `recovering` when it has offered every task that was ready.
+    pub(super) fn new(
+        id: u32,
+        parts: Parts,
+        downtime: Downtime,
+        recovering: Option<mpsc::Sender<()>>,
+    ) -> Self {
+        let seed = parts.seed.wrapping_add(u64::from(id).wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let opening = parts.store.open_epoch(id, None);
+        Self {
+            id,
+            cache: Cache::new(
+                parts.cache_bytes_max,
+                parts.waiting,
+                parts.pinned,
+                parts.attempts.of_shard(id),
+            ),
+            pipeline: Pipeline::new(id, Arc::clone(&parts.counters)),
+            loads: Loads::new(Arc::clone(&parts.store)),
+            requests: FairQueue::default(),
+            deadlines: Deadlines::new(),
+            waking: VecDeque::new(),
+            expiry: ShardExpiry::new(id, parts.expiry),
+            sequencer: Sequencer::new(seed, 0),
+            resend: VecDeque::new(),
+            offered_until: HashMap::default(),
+            permits: PermitsByRun::default(),
+            quarantine: Quarantine::default(),
+            downtime,
+            busy_owners: VecDeque::new(),
+            expects_claims: false,
+            epoch: Epoch::new(opening, recovering),
+            shutdown: Shutdown::default(),
+            store: parts.store,
+            outside: parts.outside,
+            clock: parts.clock,
+            seed,
+            limits: parts.limits,
+            formats: parts.formats,
+            counters: parts.counters,
+            lost_commits: parts.lost_commits,
+        }
+    }
+
+    /// Runs until it is told to stop, another server takes the shard, or all senders of its inbox are gone.
+    pub(super) async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<InboxEntry>) {
+        let mut entries = Vec::new();
+        // Far away until something is armed.
+        let mut alarm = Box::pin(sleep_until(Instant::now() + SLEEP_MAX));
+        let mut now = self.now();
+        let mut holds_batch = false;
+        loop {
+            let armed = self.set_alarm(alarm.as_mut(), now);
+            let hurry = holds_batch || self.is_hurried(now);
+            if hurry {
+                // The shard still has work, but other tasks must run, too.
+                tokio::task::yield_now().await;
+            }
+            let open = poll_fn(|context| {
+                let alarm = armed.then_some(alarm.as_mut());
+                self.poll_round(context, &mut inbox, &mut entries, alarm, hurry)
+            })
+            .await;
+            if !open || self.epoch.is_lost() {
+                break;
+            }
+            let mut room = REQUESTS_MAX;
+            for entry in entries.drain(..) {
+                match entry {
+                    InboxEntry::To(target, call) => self.take(target, call, &mut room),
+                    InboxEntry::Expire(group) => self.expiry.group = Some(group),
+                    InboxEntry::WakeUp(wake_up) => self.waking.push_back(wake_up),
+                    InboxEntry::ClockJumped => {}
+                    InboxEntry::ShardsMoved => self.resend_now(),
+                    // The caller may have disconnected.
+                    InboxEntry::Check(answer) => drop(answer.send(self.condition())),
+                    InboxEntry::Drain(drained) => {
+                        self.shutdown.is_draining = true;
+                        self.shutdown.drained = Some(drained);
+                    }
+                    InboxEntry::Stop(stopped) => self.shutdown.stopping = Some(stopped),
+                }
+            }
+            self.take_waiting(room);
+            let time = self.clock.read();
+            now = time.time();
+            self.fire(now, time.ahead());
+            self.advance_owners();
+            self.expire_group();
+            self.wake_some();
+            self.evict_some(now);
+            // Waiting pollers run before the next round, so their claims join this batch. A batch waits only once.
+            holds_batch = std::mem::take(&mut self.expects_claims) && !holds_batch;
+            if !holds_batch {
+                self.pipeline.flush(self.store.as_ref(), self.clock.as_ref());
+            }
+            self.clock.turned(self.id, &mut || self.waits());
+            self.shutdown
+                .drained
+                .take_if(|_| !self.cache.states().any(Execution::has_started_workflow_task));
+            if self.shutdown.stopping.is_some() && self.pipeline.is_idle() {
+                break;
+            }
+        }
+        inbox.close();
+        // Others may be in the middle of sending. Their entries must not be lost, either.
+        while inbox.recv_many(&mut entries, RECEIVED_MAX).await > 0 {}
+        self.close(entries);
+    }
+
+    /// Refuses all calls that wait, and takes the shard's tasks out of matching. The next server that opens the shard offers
+    /// them again.
+    fn close(mut self, entries: Vec<InboxEntry>) {
+        if self.epoch.is_lost() {
+            tracing::warn!(
+                shard = self.id,
+                "another server has taken a shard; this one gives it up"
+            );
+        }
+        let mut waiting = std::mem::take(&mut self.epoch.kept);
+        waiting.extend(self.loads.abort());
+        waiting.extend(std::iter::from_fn(|| self.requests.pop()));
+        waiting.extend(entries.into_iter().filter_map(|entry| match entry {
+            InboxEntry::To(target, call) => Some((target, call)),
+            _ => None,
+        }));
+        for (target, call) in waiting {
+            self.refuse(&target, call, CallError::ShardNotHere(self.id));
+        }
+        let evicted = self.offered_until.into_keys();
+        evicted.for_each(|run_id| self.outside.matching.withdraw_all(run_id));
+        for mut cell in self.cache.into_cells() {
+            cell.refuse_row_callers(&CallError::ShardNotHere(self.id));
+            self.outside.matching.withdraw_all(cell.key.run_id);
+            cell.waiting.into_iter().for_each(|waiting| waiting.shard_closes(self.id));
+        }
+        self.counters.set_cached(self.id, 0, 0);
+        self.outside.wake_ups.tell(Note::Closed);
+    }
+
+    /// Carries a call out. A request waits if this round has no room for it.
+    fn take(&mut self, target: Target, call: Call, room: &mut usize) {
+        if call.is_read() || call.is_report() && self.pipeline.has_room_for_reports() {
+            self.serve(target, call);
+        } else if *room > 0 && self.requests.is_empty() && self.takes_requests() {
+            *room -= 1;
+            self.serve(target, call);
+        } else {
+            self.requests.push(target.namespace.id, (target, call));
+        }
+    }
+
+    /// Carries out some of the requests that wait, or all of them if the shard can only refuse or keep them.
+    fn take_waiting(&mut self, mut room: usize) {
+        while room > 0 || !self.is_at_work() {
+            if !self.takes_requests() {
+                return;
+            }
+            let Some((target, call)) = self.requests.pop() else {
+                return;
+            };
+            room = room.saturating_sub(1);
+            self.serve(target, call);
+        }
+    }
+
+    fn takes_requests(&self) -> bool {
+        self.pipeline.has_room() || !self.is_at_work()
+    }
+
+    /// Waits for something to do. Returns false when all senders of the inbox are gone.
+    fn poll_round(
+        &mut self,
+        context: &mut Context<'_>,
+        inbox: &mut mpsc::UnboundedReceiver<InboxEntry>,
+        entries: &mut Vec<InboxEntry>,
+        alarm: Option<Pin<&mut Sleep>>,
+        hurry: bool,
+    ) -> Poll<bool> {
+        let mut woken = hurry;
+        while let Poll::Ready(outcome) = self.pipeline.poll_durable(context) {
+            woken = true;
+            match outcome {
+                Ok(releases) => self.release(releases),
+                Err(error) => self.fail(&error),
+            }
+        }
+        woken |= self.poll_phase(context);
+        while let Poll::Ready(ended) = self.loads.poll_loaded(context) {
+            woken = true;
+            self.loaded(ended);
+        }
+        woken |= self.poll_owned_rows(context);
+        woken |= alarm.is_some_and(|alarm| alarm.poll(context).is_ready());
+        match inbox.poll_recv_many(context, entries, RECEIVED_MAX) {
+            Poll::Ready(count) => Poll::Ready(count > 0),
+            Poll::Pending if woken => Poll::Ready(true),
+            Poll::Pending => Poll::Pending,
+        }
+    }
+
+    /// Whether the shard carries out calls.
+    fn is_at_work(&self) -> bool {
+        self.may_write() && !self.is_stopping()
+    }
+
+    fn is_stopping(&self) -> bool {
+        self.shutdown.stopping.is_some()
+    }
+
+    fn now(&self) -> Timestamp {
+        self.clock.now()
+    }
+
+    /// Carries out what has become durable.
+    fn release(&mut self, releases: Vec<Release>) {
+        let durable = self.pipeline.durable();
+        self.cache.remove_tombstones(durable);
+        self.expiry.durable(durable);
+        for release in releases {
+            self.carry_out(release);
+        }
+    }
+
+    fn carry_out(&mut self, release: Release) {
+        if let Some(key) = release.carry_out(&self.outside) {
+            self.wake(key, None);
+        }
+    }
+
+    fn wake_some(&mut self) {
+        if !self.is_at_work() {
+            return;
+        }
+        for _ in 0..WAKE_MAX {
+            // Without room for their deadlines, they would only fill the memory.
+            if self.pipeline.has_room_for_due()
+                && let Some(WakeUp { key, permit }) = self.waking.pop_front()
+            {
+                self.wake(key, Some(permit));
+            }
+        }
+    }
+
+    /// Loads a run, unless it is in memory.
+    fn wake(&mut self, key: ExecutionKey, permit: Option<WakeUpPermit>) {
+        if self.cache.contains(key.run_id) && !self.may_be_due_early(key.kind) {
+            return;
+        }
+        match self.namespace(key.namespace) {
+            NamespaceLookup::Known(namespace) => {
+                self.serve(Target::of(&key, namespace), Call::WakeUp(permit));
+            }
+            NamespaceLookup::Deleted(_) => {}
+            NamespaceLookup::Unknown => self.wake_later(key),
+        }
+    }
+
+    /// Answers a caller once a commit is durable.
+    fn answer<T: Send + 'static>(
+        &mut self,
+        until: CommitId,
+        caller: AnswerTo<T>,
+        answer: Result<T, CallError>,
+    ) {
+        if until <= self.pipeline.durable() {
+            // The caller may have disconnected.
+            let _ = caller.send(answer);
+        } else {
+            self.hold(until, Release::Answer(Box::new(Decided(caller, answer)), Ok(())));
+        }
+    }
+
+    /// Tells the callers that wait for a run that it is gone.
+    fn refuse_waiting(
+        &mut self,
+        waiting: Option<Box<Waiting>>,
+        commit: CommitId,
+        error: &CallError,
+    ) {
+        let Some(waiting) = waiting else { return };
+        for (_, read) in waiting.readers {
+            self.hold(commit, Release::Answer(read, Err(error.clone())));
+        }
+        if let Some(query) = waiting.query {
+            self.answer(commit, query.answer, Err(error.clone()));
+        }
+    }
+
+    /// Carries something out once a commit is durable.
+    fn hold(&mut self, until: CommitId, release: Release) {
+        if let Some(release) = self.pipeline.hold(until, release) {
+            self.carry_out(release);
+        }
+    }
+}
+
+/// A caller finds a run in memory before it acts, so this does not happen.
+fn left_memory() -> CallError {
+    CallError::Unavailable("the execution left memory".to_owned())
+}

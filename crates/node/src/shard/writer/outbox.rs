@@ -1,0 +1,53 @@
+//! Messages that the receiver could not take: the sender's shard sends them again.
+
+use engine::execution::Effect;
+use uuid::Uuid;
+
+use super::Shard;
+use crate::shard::commit::release::{RESEND_AFTER, Release};
+
+impl Shard {
+    /// The receiver could not take a message of this run.
+    pub(super) fn message_failed(&mut self, run_id: Uuid, seq: u64) {
+        let now = self.now();
+        let Some(cell) = self.cache.get_mut(run_id) else { return };
+        if let Some(owner) = cell.state.row_owner_mut() {
+            owner.message_failed(seq, now);
+            let commit = cell.last_commit;
+            self.after_step(run_id, commit);
+        } else {
+            self.resend.push_back((now.after(RESEND_AFTER), cell.key.clone(), seq));
+        }
+    }
+
+    /// Ends the pause of all messages that have failed.
+    pub(super) fn resend_now(&mut self) {
+        if !self.is_at_work() {
+            return;
+        }
+        let now = self.now();
+        self.resend.iter_mut().for_each(|(at, ..)| *at = now);
+        let owners = self.cache.states().filter(|it| it.row_owner().is_some());
+        for run_id in Vec::from_iter(owners.map(|owner| owner.run_id())) {
+            let Some(cell) = self.cache.get_mut(run_id) else { continue };
+            let Some(owner) = cell.state.row_owner_mut() else { continue };
+            owner.resend_now(now);
+            self.rearm(run_id);
+        }
+    }
+
+    /// Sends the first message that waits again, unless it has been answered meanwhile. The next ones of the same run go with it:
+    /// in a later round, they could reach a receiver that has just refused the first.
+    pub(super) fn send_first_again(&mut self) {
+        let Some((_, key, first)) = self.resend.pop_front() else { return };
+        let count = self.resend.iter().take_while(|(_, of, _)| *of == key).count();
+        let all = [first].into_iter().chain(self.resend.drain(..count).map(|(.., seq)| seq));
+        // A run with messages under way stays in memory. If its steps broke, it sends them when it is loaded again.
+        let Some(cell) = self.cache.get(key.run_id) else {
+            return;
+        };
+        let messages = all.filter_map(|seq| cell.state.message(seq));
+        let (commit, effects) = (cell.last_commit, messages.map(Effect::Send).collect());
+        self.hold(commit, Release::Effects(key, effects, None));
+    }
+}

@@ -1,0 +1,409 @@
+//! What the shard does with a call: it finds the execution, loads it, or refuses the call.
+
+use std::time::Duration;
+
+use engine::execution::{Effect, Input, Kind};
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
+use store::ExecutionKey;
+use telemetry::call_context::CallContext;
+use uuid::Uuid;
+
+use super::Shard;
+use super::load::{Fetched, FoldError, LoadEnded, LoadResult, fold};
+use super::quarantine::{Broken, Failure, Quarantined};
+use crate::registry::namespaces::NamespaceLookup;
+use crate::shard::CallError;
+use crate::shard::cache::cell::CommitId;
+use crate::shard::cache::{Current, Tombstone};
+use crate::shard::commit::release::{Release, carry_out_effects, reply};
+use crate::shard::commit::trace::StepSpan;
+use crate::shard::counters::Counters;
+use crate::shard::inbox::call::{Call, Target};
+use crate::shard::journal::Damage;
+use crate::shard::wake_ups::Note;
+
+/// What the shard found for a target.
+enum Find {
+    Here(Uuid),
+    /// There is none, which is durable with this commit.
+    Missing(CommitId),
+    Loading,
+    /// It cannot be loaded now.
+    Refused(CallError),
+    /// It can only be deleted.
+    Quarantined(Quarantined),
+}
+
+impl Shard {
+    /// Carries a call out, or has it wait until its execution is loaded.
+    pub(super) fn serve(&mut self, target: Target, call: Call) {
+        self.serve_with(target, call, None);
+    }
+
+    /// As [`Self::serve`]. `found` is the result of a load for this call.
+    fn serve_with(&mut self, target: Target, mut call: Call, found: Option<Find>) {
+        if let (true, Call::Step(input, _)) = (self.shutdown.is_draining, &mut call) {
+            input.decline_next_workflow_task();
+        }
+        // The next owner offers the task again.
+        let starts_task = || matches!(&call, Call::Step(input, _) if input.starts_workflow_task());
+        if self.is_stopping() || self.shutdown.is_draining && starts_task() {
+            self.refuse(&target, call, CallError::ShardNotHere(self.id));
+            return;
+        }
+        let is_possible = self.may_write() || call.only_reads() && self.may_read();
+        if !is_possible {
+            if call.is_internal() || self.is_opening_first() {
+                self.epoch.kept.push((target, call));
+            } else {
+                call.refuse(self.away());
+            }
+            return;
+        }
+        if call.is_abandoned() {
+            return;
+        }
+        let Some((target, call)) = self.loads.park(target, call) else {
+            return;
+        };
+        if let Some(entry) = &target.context.audit {
+            entry.deliver();
+        }
+        // A call may cause another one to be served.
+        let outer = std::mem::replace(&mut self.pipeline.context, target.context.clone());
+        let found = found.unwrap_or_else(|| self.find(&target));
+        let (step, reached) = match found {
+            Find::Loading => (None, None),
+            // After a start, another run may be the current one.
+            Find::Here(run_id) if !matches!(call, Call::Start(..) | Call::Reset(_)) => {
+                (StepSpan::begin(&target, self.id), Some(run_id))
+            }
+            _ => (StepSpan::begin(&target, self.id), None),
+        };
+        match found {
+            Find::Here(run_id) => self.act(target, run_id, call),
+            Find::Missing(commit) => self.act_missing(&target, call, commit),
+            Find::Refused(error) => self.refuse(&target, call, error),
+            Find::Quarantined(run) => self.act_quarantined(&target, &run, call),
+            Find::Loading => drop(self.loads.park(target, call)),
+        }
+        self.pipeline.context = outer;
+        if let Some(step) = step {
+            let current = match self.cache.current(step.target.id()) {
+                Some(Current::Run(run_id)) => Some(run_id),
+                Some(Current::Gone(_)) | None => None,
+            };
+            step.end(reached.or(current));
+        }
+    }
+
+    /// Whether the shard can answer from what is stored. It can even if the store takes no writes, for example on a full
+    /// disk: the shard opens its next epoch only if no other server has opened one since the last.
+    fn may_read(&self) -> bool {
+        self.pipeline.epoch() > 0
+    }
+
+    fn find(&mut self, target: &Target) -> Find {
+        self.counters.searched(self.id);
+        let durable = self.pipeline.durable();
+        let run_id = match target.run_id {
+            Some(run_id) => run_id,
+            None => match self.cache.current(target.id()) {
+                Some(Current::Run(run_id)) => run_id,
+                Some(Current::Gone(tombstone)) if tombstone.commit() > durable => {
+                    return Find::gone(tombstone);
+                }
+                Some(Current::Gone(_)) | None => return self.load(target),
+            },
+        };
+        if let Some(cell) = self.cache.get_mut(run_id) {
+            cell.touched = true;
+            return if target.is_of(&cell.key) { Find::Here(run_id) } else { Find::Missing(0) };
+        }
+        if let Some(Broken::Quarantined(run)) = self.quarantine.get(run_id) {
+            return if target.is_of(&run.key) {
+                Find::Quarantined(run.clone())
+            } else {
+                Find::Missing(0)
+            };
+        }
+        match self.cache.tombstone(run_id) {
+            Some(tombstone) if tombstone.commit() > durable => Find::gone(tombstone),
+            Some(_) | None => self.load(target),
+        }
+    }
+
+    fn load(&mut self, target: &Target) -> Find {
+        Counters::add(&self.counters.cache_misses, 1);
+        match self.loads.begin(target) {
+            None => Find::Loading,
+            Some(result) => self.take_in(target, result),
+        }
+    }
+
+    /// Takes what the store has loaded into memory.
+    fn take_in(&mut self, target: &Target, result: LoadResult) -> Find {
+        let loaded = match result {
+            Ok(Some(loaded)) => loaded,
+            Ok(None) => return Find::Missing(0),
+            Err(error) => return Find::Refused(CallError::Unavailable(error.to_string())),
+        };
+        let run_id = loaded.stored.key.run_id;
+        if self.cache.contains(run_id) {
+            return Find::Here(run_id);
+        }
+        match self.cache.tombstone(run_id) {
+            Some(tombstone) if tombstone.commit() > self.pipeline.durable() => {
+                return Find::gone(tombstone);
+            }
+            _ => {}
+        }
+        let quarantined = Quarantined::new(&loaded.stored);
+        if self.quarantine.keeps_failing(run_id) {
+            return self.quarantine(target, quarantined, "its steps or writes keep failing");
+        }
+        match self.put(loaded) {
+            Ok(()) => Find::Here(run_id),
+            Err(FoldError::Snapshot(loaded)) => match self.loads.begin_whole(target, *loaded) {
+                None => Find::Loading,
+                Some(result) => self.take_in(target, result),
+            },
+            Err(FoldError::Envelopes(loaded)) => match self.loads.begin_unpack(target, *loaded) {
+                None => Find::Loading,
+                Some(result) => self.take_in(target, result),
+            },
+            Err(FoldError::Damaged(damage)) => {
+                self.quarantine(target, quarantined, &damage.to_string())
+            }
+        }
+    }
+
+    /// Remembers a run that cannot be read, so that the shard does not load it again.
+    fn quarantine(&mut self, target: &Target, run: Quarantined, cause: &str) -> Find {
+        tracing::error!(
+            namespace = %target.namespace.name,
+            workflow_id = %run.key.id,
+            run_id = %run.key.run_id,
+            cause,
+            "an execution cannot be used; delete it, or restore a backup"
+        );
+        if run.current {
+            self.cache.set_current(&run.key);
+        }
+        self.quarantine.insert(run.clone());
+        Find::Quarantined(run)
+    }
+
+    /// Folds a journal into a cell, offers its tasks and sends its messages.
+    fn put(&mut self, loaded: Fetched) -> Result<(), FoldError> {
+        let (now, downtime, may_be_stale) = (self.now(), self.downtime, !self.may_write());
+        let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+            let mut cell = fold(loaded)?;
+            cell.may_be_stale = may_be_stale;
+            cell.state.server_came_back(downtime);
+            let effects = cell.state.ready(now);
+            Ok::<_, FoldError>((cell, effects))
+        }));
+        let (cell, mut effects) =
+            caught.unwrap_or_else(|_| Err(FoldError::Damaged(Damage::Panicked)))?;
+        let key = cell.key.clone();
+        if let Some(until) = self.offered_until.remove(&key.run_id) {
+            effects.retain(|effect| match effect {
+                Effect::OfferWorkflowTask(offer) => offer.scheduled_time > until,
+                Effect::OfferActivityTask(offer) => offer.scheduled_time > until,
+                _ => true,
+            });
+        }
+        self.cache.insert(cell);
+        Counters::add(&self.counters.loads, 1);
+        self.follow_permits(key.run_id, &mut effects, true, self.clock.now());
+        if !effects.is_empty() {
+            carry_out_effects(&key, effects, None, &self.outside);
+        }
+        self.rearm(key.run_id);
+        Ok(())
+    }
+
+    /// Takes a loaded execution into memory, and carries out the calls that waited for it.
+    pub(super) fn loaded(&mut self, (target, result, waiting): LoadEnded) {
+        if let (Err(error), Some(run_id)) = (&result, target.run_id) {
+            tracing::warn!(%run_id, %error, "an execution cannot be loaded");
+        }
+        match self.take_in(&target, result) {
+            Find::Refused(error) => {
+                for (target, call) in waiting {
+                    self.refuse(&target, call, error.clone());
+                }
+            }
+            Find::Quarantined(run) => {
+                for (waiting, call) in waiting {
+                    if waiting.run_id == target.run_id {
+                        self.pipeline.context = waiting.context.clone();
+                        self.act_quarantined(&waiting, &run, call);
+                        self.pipeline.context = CallContext::default();
+                    } else {
+                        self.serve(waiting, call);
+                    }
+                }
+            }
+            // The cache does not remember what is missing, so the call that began this load would begin it again for ever.
+            // The calls after it must look again: it may start the execution.
+            missing @ Find::Missing(_) => {
+                let mut found = Some(missing);
+                for (waiting, call) in waiting {
+                    let found = found.take().filter(|_| waiting.run_id == target.run_id);
+                    self.serve_with(waiting, call, found);
+                }
+            }
+            Find::Here(_) | Find::Loading => {
+                for (target, call) in waiting {
+                    self.serve(target, call);
+                }
+            }
+        }
+    }
+
+    /// Carries a call out on a quarantined run, which can only be deleted.
+    fn act_quarantined(&mut self, target: &Target, run: &Quarantined, call: Call) {
+        match call {
+            Call::Delete(answer) => {
+                let commit = self.delete_unread(run);
+                self.answer(commit, answer, Ok(()));
+            }
+            Call::WakeUp(_) => {}
+            call => self.refuse(target, call, CallError::Rejected(Rejection::Quarantined)),
+        }
+    }
+
+    /// A step of a run panicked, so its state may be wrong. The run is loaded again once its last commit is durable. Then the
+    /// caller of a query asks again. Long polls end empty, and their clients ask again.
+    pub(super) fn break_run(&mut self, run_id: Uuid) {
+        self.quarantine.count_failure(run_id, Failure::Step);
+        Counters::add(&self.counters.steps_broken, 1);
+        let last_commit = self.last_commit(run_id);
+        self.return_query(run_id, last_commit);
+        if let Some(cell) = self.cache.bury(run_id, Tombstone::Broken(last_commit)) {
+            self.hold(last_commit, Release::Wake(cell.key));
+        }
+    }
+
+    /// Refuses a call. A message between executions is sent again later.
+    pub(super) fn refuse(&self, target: &Target, call: Call, error: CallError) {
+        match call {
+            Call::Message(call) => reply(call.reply_to, None, &self.outside),
+            Call::MessageAnswered(..) | Call::MessageFailed(_) => {
+                // The sender cannot be loaded. It sends the message again when it is.
+                tracing::debug!(workflow_id = %target.id, %error, "the receiver of an answer cannot be loaded");
+            }
+            Call::WakeUp(_) => {
+                if let Some(run_id) = target.run_id {
+                    self.wake_later(target.key(run_id));
+                }
+            }
+            call => call.refuse(error),
+        }
+    }
+
+    /// Asks `wake_ups` to load a run later, because it cannot be loaded now.
+    pub(super) fn wake_later(&self, key: ExecutionKey) {
+        let again = self.now().after(Duration::from_secs(1));
+        self.sleeps(again, None, key);
+    }
+
+    /// Carries a call out on a run in memory.
+    fn act(&mut self, mut target: Target, run_id: Uuid, call: Call) {
+        if let Some(run_id) = self.forwarded(run_id, &call) {
+            target.run_id = Some(run_id);
+            self.serve(target, call);
+            return;
+        }
+        if call.pins() && self.cache.is_pinned_full(target.namespace.id) {
+            let cause = "large workflows of this namespace take up its memory; try again later";
+            call.refuse(CallError::Unavailable(cause.to_owned()));
+            return;
+        }
+        match call {
+            Call::Start(input, answer) => self.start(&target, Some(run_id), *input, answer),
+            Call::Step(input, answer) => self.step(&target.namespace, run_id, *input, answer),
+            Call::StepWhole(whole, input, answer) => {
+                self.replace_stub(run_id, *whole);
+                self.step(&target.namespace, run_id, *input, answer);
+            }
+            Call::Read(read) => self.read(run_id, read),
+            Call::ReadWhen(when, read) => self.read_when(run_id, when, read),
+            Call::Query(call) => self.query(run_id, *call),
+            Call::Update(call) => self.update(&target.namespace, run_id, *call),
+            Call::Delete(answer) => self.delete(&target.namespace, run_id, answer),
+            Call::Reset(call) => self.reset(&target, Some(run_id), *call),
+            Call::Rows(call) => self.submit(run_id, *call),
+            Call::Message(call) => self.message(&target, Some(run_id), *call),
+            Call::MessageAnswered(seq, answer) => {
+                let input = Input::MessageAnswered(seq, answer);
+                self.step_alone(&target.namespace, run_id, input);
+            }
+            Call::MessageFailed(seq) => self.message_failed(run_id, seq),
+            Call::WakeUp(_) if self.may_be_due_early(target.kind) => {
+                self.step_alone(&target.namespace, run_id, Input::Deadline);
+            }
+            Call::WakeUp(_) => {}
+        }
+    }
+
+    /// A schedule learns only in a step that the wall clock was set back.
+    pub(super) fn may_be_due_early(&self, kind: u8) -> bool {
+        kind == Kind::Schedule.number() && !self.clock.read().ahead().is_zero()
+    }
+
+    /// The run that gets a call instead of this one.
+    fn forwarded(&self, run_id: Uuid, call: &Call) -> Option<Uuid> {
+        let state = || self.cache.get(run_id).map(|cell| &cell.state);
+        match call {
+            Call::Message(call) => state()?.forwards(&call.message),
+            Call::Step(input, _) => {
+                let completion = input.nexus_completion()?;
+                state()?.forwards_result(completion)
+            }
+            _ => None,
+        }
+    }
+
+    /// Carries a call out when its run does not exist.
+    fn act_missing(&mut self, target: &Target, call: Call, commit: CommitId) {
+        match call {
+            Call::Start(input, answer) => self.start(target, None, *input, answer),
+            Call::Reset(call) => self.reset(target, None, *call),
+            Call::Rows(call) => self.create_row_owner(target, *call),
+            Call::Message(call) => self.message(target, None, *call),
+            Call::MessageAnswered(..) | Call::MessageFailed(_) | Call::WakeUp(_) => {}
+            call => {
+                self.hold(commit, Release::Refusal(call, CallError::Rejected(target.missing())))
+            }
+        }
+    }
+
+    pub(super) fn namespace(&self, id: Uuid) -> NamespaceLookup {
+        self.outside.namespaces.namespace_by_id(id)
+    }
+
+    /// How long closed runs of a namespace are kept: for ever while the namespace itself is being deleted.
+    pub(super) fn retention(&self, namespace: Uuid) -> Duration {
+        let known = self.namespace(namespace).known();
+        known.map_or(Duration::MAX, |namespace| namespace.retention)
+    }
+
+    pub(super) fn sleeps(&self, wake: Timestamp, stored: Option<i64>, key: ExecutionKey) {
+        self.outside.wake_ups.tell(Note::Sleeps { wake, stored, key });
+    }
+}
+
+impl Find {
+    fn gone(tombstone: Tombstone) -> Self {
+        match tombstone {
+            Tombstone::Deleted(commit) => Self::Missing(commit),
+            Tombstone::Broken(_) => {
+                Self::Refused(CallError::Unavailable("the execution is being reloaded".to_owned()))
+            }
+        }
+    }
+}

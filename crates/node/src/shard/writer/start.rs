@@ -1,0 +1,157 @@
+//! Starting runs: for clients, and for other executions.
+
+use engine::events::event_bus;
+use engine::execution::{
+    Input, Message, MessageAnswer, Reply, RowAnswer, RowRequest, StartInput, StartOutcome,
+    StartReply, start, start_answer, start_message,
+};
+use engine::values::rejection::Rejection;
+use uuid::Uuid;
+
+use super::Shard;
+use crate::shard::CallError;
+use crate::shard::answer::AnswerTo;
+use crate::shard::cache::Current;
+use crate::shard::cache::cell::CommitId;
+use crate::shard::commit::release::{Release, reply};
+use crate::shard::history::pages::TaskHistoryPlan;
+use crate::shard::inbox::call::{MessageCall, StartAnswer, Target};
+
+impl Shard {
+    /// A client's start.
+    pub(super) fn start(
+        &mut self,
+        target: &Target,
+        current: Option<Uuid>,
+        input: StartInput,
+        answer: AnswerTo<StartAnswer>,
+    ) {
+        let update_id = input.update_id().map(Into::into);
+        let (outcome, commit) = self.decide_start(target, current, input);
+        let outcome = outcome.map(|mut reply| {
+            let run_id = reply.run_id();
+            let update = reply.update().cloned().zip(update_id);
+            let update = update.and_then(|(stage, id)| self.follow_update(run_id, id, stage));
+            let history = reply.workflow_task().and_then(|task| {
+                let cell = self.cache.get(run_id)?;
+                Some(TaskHistoryPlan::new(cell.history(), task))
+            });
+            StartAnswer { reply, history, update }
+        });
+        self.answer(commit, answer, outcome);
+    }
+
+    /// Lets the engine decide a start, and writes that.
+    pub(super) fn decide_start(
+        &mut self,
+        target: &Target,
+        current: Option<Uuid>,
+        input: StartInput,
+    ) -> (Result<StartReply, CallError>, CommitId) {
+        let namespace = &target.namespace;
+        // The decision rests on the current run as it is, durable or not; or on its deletion.
+        let seen = match current {
+            Some(run_id) => self.last_commit(run_id),
+            None => self.deleted_with(target),
+        };
+        let (time, decided) = self.decide(namespace, |cache, now, env| {
+            let mut cell = current.and_then(|run_id| cache.get_mut(run_id));
+            let first_event_id = cell.as_ref().map_or(0, |cell| cell.state.next_event_id());
+            let state = cell.as_mut().map(|cell| &mut cell.state);
+            let decided = start(state, input, now, env)?;
+            if let (Some(cell), Some(transition)) = (cell, &decided.current) {
+                cell.check_fold(transition.record.as_ref());
+            }
+            Ok((first_event_id, decided))
+        });
+        let (first_event_id, outcome) = match decided {
+            Some(Ok(outcome)) => outcome,
+            Some(Err(rejection)) => return (Err(CallError::Rejected(rejection)), seen),
+            None => {
+                let error = match current {
+                    Some(run_id) => self.step_broke(run_id),
+                    None => CallError::Rejected(Rejection::Internal("a start failed".to_owned())),
+                };
+                return (Err(error), seen);
+            }
+        };
+        let StartOutcome { current: transition, new_run, reply } = outcome;
+        let (mut reply, mut commit) = (Ok(reply), seen);
+        if let (Some(run_id), Some(transition)) = (current, transition) {
+            let (taken, written) = self.settle(namespace, run_id, first_event_id, transition, time);
+            // A full history terminates the run, which then lacks what the start has brought, such as a signal.
+            reply = taken.map_err(CallError::Rejected).and(reply);
+            commit = commit.max(written);
+        }
+        if let Some(new_run) = new_run {
+            commit = commit.max(self.open_run(namespace, target.slot, new_run, time));
+        }
+        if let Some(run_id) = current {
+            self.after_step(run_id, commit);
+        }
+        (reply, commit)
+    }
+
+    pub(super) fn message(&mut self, target: &Target, run_id: Option<Uuid>, call: MessageCall) {
+        let MessageCall { reply_to, message } = call;
+        let of_bus =
+            |answer| matches!(answer, RowAnswer::Events(Ok(_))).then_some(MessageAnswer::Taken(()));
+        let message = match message {
+            Message::JobRequest(request) => {
+                return self.request_job(target, run_id, *request, reply_to);
+            }
+            Message::ToEventBus(requests) => {
+                let request = RowRequest::Events(event_bus::Request::OfRun(*requests));
+                return self.submit_message(target, run_id, request, reply_to, of_bus);
+            }
+            Message::PermitRequest(request) => {
+                let request = RowRequest::Events(event_bus::Request::Permit(*request));
+                return self.submit_message(target, run_id, request, reply_to, of_bus);
+            }
+            Message::PermitGranted(grant) => match run_id {
+                Some(run_id) => return self.permit_granted(run_id, &grant, reply_to),
+                None => Message::PermitGranted(grant),
+            },
+            message => message,
+        };
+        let (answer, commit) = match (start_message(message), run_id) {
+            (Ok(input), current) => {
+                let (outcome, commit) = self.decide_start(target, current, input);
+                let answer = match outcome {
+                    Ok(started) => start_answer(Ok(started.run_id())),
+                    Err(CallError::Rejected(rejection)) => start_answer(Err(&rejection)),
+                    Err(_) => None,
+                };
+                (answer, commit)
+            }
+            (Err(message), None) => (Some(message.answer_for_missing()), self.deleted_with(target)),
+            (Err(message), Some(run_id)) => {
+                let missing = message.answer_for_missing();
+                let (outcome, commit) =
+                    self.handle(&target.namespace, run_id, Input::Message(message));
+                let answer = match outcome {
+                    Ok(Reply::MessageAnswer(MessageAnswer::TooEarly(()))) => None,
+                    Ok(Reply::MessageAnswer(answer)) => Some(answer),
+                    Err(CallError::Rejected(Rejection::Internal(_))) => None,
+                    Ok(_) | Err(CallError::Rejected(_)) => Some(missing),
+                    Err(_) => None,
+                };
+                self.after_step(run_id, commit);
+                (answer, commit)
+            }
+        };
+        match answer {
+            Some(answer) => self.hold(commit, Release::MessageAnswer(reply_to, answer)),
+            // Nothing was decided, so the sender sends it again.
+            None => reply(reply_to, None, &self.outside),
+        }
+    }
+
+    /// The commit that deletes the current run of a workflow id; 0 if that is durable.
+    fn deleted_with(&self, target: &Target) -> CommitId {
+        match self.cache.current(target.id()) {
+            Some(Current::Gone(tombstone)) => tombstone.commit(),
+            _ => target.run_id.map_or(0, |run_id| self.last_commit(run_id)),
+        }
+    }
+}

@@ -1,0 +1,375 @@
+//! One step of one execution: the engine decides, and the shard writes that and holds back the effects.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use chunks::Copies;
+use engine::execution::{
+    Effect, Execution, Input, NewRun, Record, Reply, Transition, WorkflowTask,
+};
+use engine::values::ids::{EventId, Now};
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
+use engine::{Env, Namespace};
+use proto::temporal::api::query::v1::WorkflowQuery;
+use store::{ExecutionKey, NewRecord, Write};
+use uuid::Uuid;
+
+use super::{Shard, left_memory};
+use crate::shard::CallError;
+use crate::shard::answer::{AnswerTo, QueryAnswer};
+use crate::shard::cache::cell::{Cell, CommitId, key_of};
+use crate::shard::cache::{Cache, Tombstone};
+use crate::shard::commit::release::Release;
+use crate::shard::commit::{audit, short_journal};
+use crate::shard::history::encoded;
+use crate::shard::history::pages::TaskHistoryPlan;
+use crate::shard::inbox::call::StepAnswer;
+use crate::shard::index_row::row;
+
+/// The history that goes out with a workflow task, and the queries.
+type Attached = (Option<TaskHistoryPlan>, Vec<(String, WorkflowQuery)>);
+
+impl Shard {
+    pub(super) fn step(
+        &mut self,
+        namespace: &Arc<Namespace>,
+        run_id: Uuid,
+        input: Input,
+        answer: AnswerTo<StepAnswer>,
+    ) {
+        let (outcome, commit) = self.handle(namespace, run_id, input);
+        let outcome = outcome.and_then(|reply| self.complete_reply(run_id, commit, reply));
+        self.after_step(run_id, commit);
+        self.answer(commit, answer, outcome);
+    }
+
+    /// Puts the whole state of a run in place of its stub, unless the journal has grown since it was read.
+    pub(super) fn replace_stub(&mut self, run_id: Uuid, whole: Execution) {
+        if let Some(cell) = self.cache.get_mut(run_id)
+            && cell.state.is_stub()
+            && (cell.key.run_id, cell.state.seq()) == (whole.run_id(), whole.seq())
+        {
+            cell.state = whole;
+        }
+    }
+
+    /// An input that has no caller.
+    pub(super) fn step_alone(&mut self, namespace: &Arc<Namespace>, run_id: Uuid, input: Input) {
+        let (outcome, commit) = self.handle(namespace, run_id, input);
+        if let Err(error) = outcome {
+            tracing::debug!(%run_id, %error, "an input of the shard's own was rejected");
+        }
+        self.after_step(run_id, commit);
+    }
+
+    /// Runs a decision of the engine. Returns its time, and the outcome unless the engine panicked.
+    pub(super) fn decide<T>(
+        &mut self,
+        namespace: &Namespace,
+        decide: impl FnOnce(&mut Cache, &mut Now, Env<'_>) -> Result<T, Rejection>,
+    ) -> (Timestamp, Option<Result<T, Rejection>>) {
+        let mut now = self.sequencer.next(self.clock.read());
+        let time = now.time;
+        let env = Env {
+            namespace,
+            limits: &self.limits,
+            routing: &self.outside.routes.of(namespace.id),
+            memory_is_full: self.cache.is_full_for(namespace.id),
+        };
+        let cache = &mut self.cache;
+        let decided = catch_unwind(AssertUnwindSafe(|| decide(cache, &mut now, env)));
+        self.sequencer.used(&now);
+        (time, decided.ok())
+    }
+
+    /// Lets the engine decide what an input does to a run, and writes that. Returns the reply, and the commit that the
+    /// caller must wait for.
+    pub(super) fn handle(
+        &mut self,
+        namespace: &Arc<Namespace>,
+        run_id: Uuid,
+        input: Input,
+    ) -> (Result<Reply, CallError>, CommitId) {
+        let lost_at = self.lost_commits.at();
+        let (time, decided) = self.decide(namespace, |cache, now, env| {
+            #[cfg(test)]
+            panic_if_asked(&input);
+            let Some(cell) = cache.get_mut(run_id) else { return Ok(None) };
+            let first_event_id = cell.state.next_event_id();
+            cell.state.note_lost_commits(lost_at);
+            let transition = cell.state.handle(input, now, env)?;
+            cell.check_fold(transition.record.as_ref());
+            Ok(Some((first_event_id, transition)))
+        });
+        match decided {
+            Some(Ok(Some((first_event_id, transition)))) => {
+                if transition.record.is_some() {
+                    self.quarantine.step_succeeded(run_id);
+                }
+                let (reply, commit) =
+                    self.settle(namespace, run_id, first_event_id, transition, time);
+                (reply.map_err(CallError::Rejected), commit)
+            }
+            Some(Ok(None)) => (Err(left_memory()), 0),
+            // A rejection is a read: it may rest on what is not durable yet.
+            Some(Err(rejection)) => (Err(CallError::Rejected(rejection)), self.last_commit(run_id)),
+            None => (Err(self.step_broke(run_id)), 0),
+        }
+    }
+
+    /// The engine panicked in a step of this run.
+    pub(super) fn step_broke(&mut self, run_id: Uuid) -> CallError {
+        tracing::error!(%run_id, "a step panicked; the execution is loaded again");
+        self.break_run(run_id);
+        CallError::Rejected(Rejection::Internal("a step of the execution failed".to_owned()))
+    }
+
+    /// Writes a transition whose events begin with `first_event_id`, and holds its effects until it is durable, except for early offers. Returns
+    /// the reply, and the commit that the caller must wait for.
+    pub(super) fn settle(
+        &mut self,
+        namespace: &Namespace,
+        run_id: Uuid,
+        first_event_id: EventId,
+        transition: Transition,
+        now: Timestamp,
+    ) -> (Result<Reply, Rejection>, CommitId) {
+        let Transition { record, reply, mut effects, row_changed, successor, updates } = transition;
+        let Some(cell) = self.cache.get_mut(run_id) else {
+            return (reply, 0);
+        };
+        let was_durable = cell.last_commit <= self.pipeline.durable();
+        let closes = record.is_some() && cell.was_open && !cell.state.is_open();
+        if reply.is_err() {
+            // What follows from a rejected request is not what its caller has asked for.
+            self.pipeline.context.audit = None;
+        }
+        if let Some(record) = record {
+            let continued = successor.is_some();
+            let record = cell.append_step(first_event_id, &record, &self.formats);
+            let write = write_of(cell, namespace, record, row_changed, continued, now);
+            let has_snapshot = write.snapshot.is_some();
+            cell.last_commit = self.pipeline.write(write);
+            if has_snapshot {
+                short_journal::restart(cell, namespace, &mut self.pipeline);
+            }
+            self.expiry.written(cell);
+        }
+        audit::settle_updates(cell, &mut self.pipeline);
+        let (slot, commit) = (cell.key.slot, cell.last_commit);
+        let key = (!effects.is_empty()).then(|| cell.key.clone());
+        if closes {
+            cell.was_open = false;
+            cell.packer = None;
+            self.cache.closed(run_id);
+        }
+        self.follow_permits(run_id, &mut effects, false, now);
+        if let Some(key) = key.as_ref().filter(|_| was_durable && commit == self.pipeline.next()) {
+            self.offer_early(key, &mut effects);
+        }
+        let effects = key.map(|key| Release::Effects(key, effects, self.pipeline.span()));
+        if let Some(successor) = successor {
+            self.open_run(namespace, slot, successor, now);
+        }
+        if let Some(effects) = effects {
+            self.hold(commit, effects);
+        }
+        self.tell_updates(run_id, updates);
+        (reply, commit)
+    }
+
+    /// Offers activity tasks before they are durable. If a worker waits for one, its start shares their commit, and the worker gets the
+    /// task after that commit. If the commit fails, the claim fails with it.
+    ///
+    /// Offers and withdrawals must keep their order, so no earlier effects of the run may be waiting.
+    fn offer_early(&mut self, key: &ExecutionKey, effects: &mut Vec<Effect>) {
+        let is_withdrawal =
+            |effect: &Effect| matches!(effect, Effect::Withdraw(_) | Effect::WithdrawAll);
+        if effects.iter().any(is_withdrawal) {
+            return;
+        }
+        let is_offer = |effect: &mut Effect| matches!(effect, Effect::OfferActivityTask(_));
+        for effect in effects.extract_if(.., is_offer) {
+            let Effect::OfferActivityTask(offer) = effect else { continue };
+            self.hold(
+                self.pipeline.next(),
+                Release::EarlyOffer(key.run_id, offer.scheduled_event_id),
+            );
+            self.outside.matching.offer_activity_task(key, offer, self.pipeline.span());
+            self.expects_claims = true;
+        }
+    }
+
+    /// Takes a new run into memory and writes its beginning. It becomes the current run of its workflow id.
+    pub(super) fn open_run(
+        &mut self,
+        namespace: &Namespace,
+        slot: u16,
+        new_run: NewRun,
+        now: Timestamp,
+    ) -> CommitId {
+        self.open_run_with(namespace, slot, new_run, Copies::default(), now)
+    }
+
+    /// As [`Self::open_run`], with the envelopes of the records that a reset has copied.
+    pub(super) fn open_run_with(
+        &mut self,
+        namespace: &Namespace,
+        slot: u16,
+        mut new_run: NewRun,
+        copies: Copies,
+        now: Timestamp,
+    ) -> CommitId {
+        let copied = new_run.take_copied();
+        let (state, record, mut effects) = new_run.into_parts();
+        let run_id = state.run_id();
+        let key = key_of(slot, &state);
+        let mut cell = Box::new(Cell::new(state, key));
+        cell.current = true;
+        let first_event_id = self.write_copied(&mut cell, namespace, copied, copies);
+        let record = cell.append_step(first_event_id, &record, &self.formats);
+        let write = write_of(&mut cell, namespace, record, true, false, now);
+        let commit = self.pipeline.write(write);
+        cell.last_commit = commit;
+        self.expiry.written(&cell);
+        let key = (!effects.is_empty()).then(|| cell.key.clone());
+        let is_open = cell.was_open;
+        self.cache.insert(cell);
+        if !is_open {
+            self.cache.closed(run_id);
+        }
+        self.follow_permits(run_id, &mut effects, true, now);
+        if let Some(key) = key {
+            self.hold(commit, Release::Effects(key, effects, self.pipeline.span()));
+        }
+        self.rearm(run_id);
+        commit
+    }
+
+    /// Writes the records that a new run has from another one. Returns the id of the event that follows them.
+    fn write_copied(
+        &mut self,
+        cell: &mut Cell,
+        namespace: &Namespace,
+        copied: Vec<Record>,
+        mut copies: Copies,
+    ) -> EventId {
+        let mut first_event_id = 1;
+        for (seq, record) in (1..).zip(copied) {
+            let mut write = Write::new(cell.key.clone());
+            let lean = if let Record::Workflow(lean) = &record { Some(lean) } else { None };
+            write.record =
+                Some(match lean.and_then(|lean| Some((lean, copies.pack(seq, lean)?))) {
+                    Some((lean, packed)) => {
+                        let leaves_out =
+                            lean.stored.as_ref().is_some_and(|it| !it.left_out.is_empty());
+                        cell.append_packed(seq, first_event_id, packed, leaves_out)
+                    }
+                    None => cell.append(seq, first_event_id, &record),
+                });
+            // Events of one record: far below the range of an id.
+            first_event_id += encoded::count(record.history()) as EventId;
+            if seq == 1 {
+                write.row = Some(row(&cell.state, namespace, true));
+            }
+            self.pipeline.write(write);
+        }
+        cell.packer = copies.into_packer().map(Box::new);
+        first_event_id
+    }
+
+    /// Ends every step: answers callers whose wait is over, sets deadlines, and deletes a run that is marked for deletion.
+    pub(super) fn after_step(&mut self, run_id: Uuid, commit: CommitId) {
+        let Some(cell) = self.cache.get_mut(run_id) else {
+            return;
+        };
+        let is_deleted = cell.state.is_deleting() && !cell.state.is_open();
+        let owns_rows = cell.state.row_owner().is_some();
+        if cell.waiting.is_some() {
+            let has_task = cell.state.has_task_for_query();
+            for read in cell.take_satisfied() {
+                self.hold(commit, Release::Answer(read, Ok(())));
+            }
+            if !has_task {
+                self.return_query(run_id, commit);
+            }
+        }
+        if owns_rows {
+            self.list_if_busy(run_id);
+        }
+        self.cache.recount(run_id);
+        self.rearm(run_id);
+        if is_deleted {
+            self.remove_if_silent(run_id);
+        }
+    }
+
+    /// Adds to a reply what goes out with a workflow task, and answers the query that waited for one.
+    fn complete_reply(
+        &mut self,
+        run_id: Uuid,
+        commit: CommitId,
+        mut reply: Reply,
+    ) -> Result<StepAnswer, CallError> {
+        let cell = self.cache.get_mut(run_id).ok_or_else(left_memory)?;
+        let answered = cell.waiting.as_mut().and_then(|waiting| {
+            let result = reply.take_query_result(&waiting.query.as_ref()?.id)?;
+            Some((waiting.query.take()?.answer, result))
+        });
+        let attached = reply.workflow_task().map(|task| attach_history(cell, task));
+        let (history, queries) = attached.unwrap_or_default();
+        let key = cell.key.clone();
+        if let Some((caller, result)) = answered {
+            self.answer(commit, caller, Ok(QueryAnswer::Answered(result)));
+        }
+        Ok(StepAnswer { key, reply, history, queries })
+    }
+
+    /// The commit that must be durable before a caller may learn this run's state, or that the run is deleted.
+    pub(super) fn last_commit(&self, run_id: Uuid) -> CommitId {
+        match self.cache.get(run_id) {
+            Some(cell) => cell.last_commit,
+            None => self.cache.tombstone(run_id).map_or(0, Tombstone::commit),
+        }
+    }
+}
+
+fn attach_history(cell: &mut Cell, task: &mut WorkflowTask) -> Attached {
+    let query = cell.waiting.as_ref().and_then(|waiting| waiting.query.as_ref());
+    let query = query.filter(|query| !query.answer.is_closed());
+    let queries = query.map(|query| (query.id.clone(), query.query.clone())).into_iter().collect();
+    (Some(TaskHistoryPlan::new(cell.history(), task)), queries)
+}
+
+/// The write that makes a record durable.
+fn write_of(
+    cell: &mut Cell,
+    namespace: &Namespace,
+    record: NewRecord,
+    row_changed: bool,
+    continued: bool,
+    now: Timestamp,
+) -> Write {
+    let mut write = Write::new(cell.key.clone());
+    write.record = Some(record);
+    if row_changed {
+        write.row = Some(row(&cell.state, namespace, cell.current && !continued));
+    }
+    write.wake_at = cell.wake_to_write(namespace.retention, now);
+    if let Some(wake) = write.wake_at {
+        cell.stored_wake = wake;
+    }
+    if cell.snapshot_due() {
+        write.snapshot = cell.take_snapshot();
+    }
+    write
+}
+
+/// Lets tests see what happens when the engine panics.
+#[cfg(test)]
+fn panic_if_asked(input: &Input) {
+    if let Input::Workflow(engine::workflows::workflow::Input::Signal(request)) = input {
+        assert!(request.signal_name != "panic", "as asked");
+    }
+}

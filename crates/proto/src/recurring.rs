@@ -1,0 +1,127 @@
+//! How recurring work is named in sentences, in flags and in the addresses of the web UI.
+
+use std::ops::RangeInclusive;
+use std::time::{Duration, SystemTime};
+
+use crate::steadfast::api::v1::{
+    RecurringKey, RecurringKind, RecurringRun, RecurringState, RunOutcome,
+};
+use crate::temporal::api::schedule::v1::schedule_action::Action;
+use crate::temporal::api::workflowservice::v1::DescribeScheduleResponse;
+
+/// The grace periods that a person can choose.
+pub const GRACE_PERIODS: RangeInclusive<Duration> =
+    Duration::from_secs(1)..=Duration::from_secs(366 * 24 * 3600);
+/// [`GRACE_PERIODS`], for the text of an error.
+pub const GRACE_PERIODS_IN_WORDS: &str = "between 1 second and 366 days";
+
+impl RecurringKind {
+    pub const ALL: [Self; 4] =
+        [Self::Schedule, Self::CronWorkflow, Self::JobScheduler, Self::CronFunction];
+
+    /// For a sentence.
+    pub fn noun(self) -> &'static str {
+        match self {
+            Self::Unspecified | Self::Schedule => "schedule",
+            Self::CronWorkflow => "cron workflow",
+            Self::JobScheduler => "job scheduler",
+            Self::CronFunction => "cron function",
+        }
+    }
+
+    /// For a flag, a form or a script.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Unspecified | Self::Schedule => "schedule",
+            Self::CronWorkflow => "cron-workflow",
+            Self::JobScheduler => "job-scheduler",
+            Self::CronFunction => "cron-function",
+        }
+    }
+
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.name() == name)
+    }
+}
+
+impl RecurringKey {
+    pub fn new(kind: RecurringKind, id: &str) -> Self {
+        Self { kind: kind.into(), id: id.to_owned(), job_queue: String::new() }
+    }
+
+    /// The path of its page below the namespace, in parts that are not escaped.
+    pub fn page(&self) -> Vec<&str> {
+        let (id, queue) = (self.id.as_str(), self.job_queue.as_str());
+        match self.kind() {
+            RecurringKind::Unspecified | RecurringKind::Schedule => vec!["schedules", id],
+            RecurringKind::CronWorkflow => vec!["cron-workflows", id],
+            RecurringKind::JobScheduler => vec!["job-queues", queue, "schedulers", id],
+            RecurringKind::CronFunction => vec!["cron-functions", id],
+        }
+    }
+
+    /// "cron function", or "job scheduler of mail".
+    pub fn kind_in_words(&self) -> String {
+        match self.job_queue.as_str() {
+            "" => self.kind().noun().to_owned(),
+            queue => format!("{} of {queue}", self.kind().noun()),
+        }
+    }
+}
+
+impl RecurringState {
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Unspecified => "unknown",
+            Self::Ok => "OK",
+            Self::Failing => "failing",
+            Self::Overdue => "overdue",
+            Self::Paused => "paused",
+        }
+    }
+
+    pub fn is_problem(self) -> bool {
+        matches!(self, Self::Failing | Self::Overdue)
+    }
+}
+
+impl RunOutcome {
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Unspecified => "unknown",
+            Self::Open => "open",
+            Self::Succeeded => "succeeded",
+            Self::Failed => "failed",
+            Self::TimedOut => "timed out",
+            Self::Canceled => "canceled",
+            Self::Skipped => "skipped",
+            Self::Missed => "missed",
+        }
+    }
+
+    pub fn is_failure(self) -> bool {
+        matches!(self, Self::Failed | Self::TimedOut)
+    }
+}
+
+impl RecurringRun {
+    /// `None` unless it has begun and ended.
+    pub fn duration(&self) -> Option<Duration> {
+        let start = SystemTime::try_from(self.start_time?).ok()?;
+        SystemTime::try_from(self.end_time?).ok()?.duration_since(start).ok()
+    }
+
+    pub fn is_job(&self) -> bool {
+        !self.id.is_empty() && !self.job_queue.is_empty()
+    }
+}
+
+impl DescribeScheduleResponse {
+    /// The name of the crontab of which the schedule is a line. `steadfast cron` marks the actions that it writes.
+    pub fn crontab(&self) -> Option<String> {
+        let Action::StartWorkflow(job) =
+            self.schedule.as_ref()?.action.as_ref()?.action.as_ref()?;
+        let crontab = crate::job_queue(&job.task_queue.as_ref()?.name)?.strip_prefix("cron-")?;
+        job.memo.as_ref()?.fields.contains_key("crontab").then(|| crontab.to_owned())
+    }
+}

@@ -1,0 +1,133 @@
+//! Adds, retries, promotes, terminates and removes jobs, and pauses queues.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use api::jobs::OPERATIONS_MAX;
+use proto::steadfast::api::v1::BulkAction;
+use proto::steadfast::api::v1::bulk_action::Verb;
+use proto::steadfast::jobs::v1::operation::Kind;
+use proto::steadfast::jobs::v1::{Backoff, JobId, Json, NewJob, Nothing, Remove, Retry, outcome};
+
+use super::calls::{existing, states_of};
+use crate::cli::data::Given;
+use crate::cli::json::object;
+use crate::cli::many::{self, Report, work_filter};
+use crate::cli::page::printable;
+use crate::cli::session::Session;
+use crate::config::calling::Filter;
+use crate::config::job_command::{AddJob, ChosenJobs, MatchingJobs, State};
+
+pub(super) async fn add(session: &Session<'_>, asked: &AddJob) -> Result<(), String> {
+    let (queue, data) = (&asked.queue, Given::read(&asked.data)?);
+    let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
+    let backoff = |span| Backoff { delay_ms: millis(span), exponential: true, jitter: 0.0 };
+    let job = NewJob {
+        name: asked.name.clone(),
+        data: Some(Json { text: data.as_ref().map_or(Ok("{}".to_owned()), Given::json)? }),
+        id: asked.id.clone(),
+        delay_ms: asked.delay.map_or(0, millis),
+        attempts: asked.attempts,
+        backoff: asked.backoff.map(backoff),
+        priority: asked.priority.unwrap_or(0),
+        group: asked.group.clone(),
+        ..NewJob::default()
+    };
+    // The outcome is the same whether a job has the id or not.
+    let existed = match &asked.id {
+        Some(id) => session.job_queue(queue).job(id, true).await?.is_some(),
+        None => false,
+    };
+    let added = session.job_queue(queue).change(Kind::Add(job)).await?;
+    let outcome::Kind::Added(JobId { id }) = added else {
+        return Err("the server has not said which id the job has".to_owned());
+    };
+    let sentence = match (existed, data) {
+        (true, _) => format!("The queue {queue} has a job {id} already, so nothing was added."),
+        (false, Some(_)) => format!("Added job {id} to the queue {queue}."),
+        (false, None) => format!("Added job {id} to the queue {queue}, without data."),
+    };
+    session.confirm(&object! { "queue": queue, "id": id, "isNew": !existed }, &sentence)
+}
+
+pub(super) async fn chosen(
+    session: &Session<'_>,
+    verb: Verb,
+    ChosenJobs { jobs, ids, states }: &ChosenJobs,
+) -> Result<ExitCode, String> {
+    if verb == Verb::Remove && ids.is_empty() && states.is_empty() {
+        return Err("name the jobs, or their states, such as --state failed".to_owned());
+    }
+    // Only an action on many can filter, be tried, and record a reason.
+    let is_filtered = !states.is_empty() || jobs.filter != Filter::default();
+    if ids.is_empty() || is_filtered || jobs.many.dry_run || jobs.many.reason.is_some() {
+        return matching(session, verb, jobs, states, ids).await;
+    }
+    existing(session, &jobs.queue).await?;
+    let operation = |id: &String| match (verb, id.clone()) {
+        (Verb::Retry, id) => Kind::Retry(Retry { id, ..Retry::default() }),
+        (Verb::Promote, id) => Kind::Promote(JobId { id }),
+        (_, id) => Kind::Remove(Remove { id, ..Remove::default() }),
+    };
+    let mut outcomes = Vec::new();
+    for ids in ids.chunks(OPERATIONS_MAX) {
+        let operations = ids.iter().map(operation).collect();
+        let changed = session.job_queue(&jobs.queue).change_all(operations).await?;
+        outcomes.extend(
+            ids.iter().zip(changed).map(|(id, it)| (id.clone(), it.and_then(|it| found(id, it)))),
+        );
+    }
+    Report::of_named(verb, outcomes)?.print(session)
+}
+
+/// The removal of a job that does not exist is not refused, but changes nothing.
+fn found(id: &str, outcome: outcome::Kind) -> Result<(), String> {
+    match outcome {
+        outcome::Kind::Changed(changed) if changed.count == 0 && changed.flow.is_none() => {
+            Err(printable(&format!("the queue has no job {id}")))
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(super) async fn matching(
+    session: &Session<'_>,
+    verb: Verb,
+    MatchingJobs { queue, filter, many }: &MatchingJobs,
+    states: &[State],
+    ids: &[String],
+) -> Result<ExitCode, String> {
+    existing(session, queue).await?;
+    let action = BulkAction {
+        verb: verb.into(),
+        job_queue: queue.clone(),
+        job_states: states_of(states).into_iter().map(i32::from).collect(),
+        filter: Some(work_filter(filter)),
+        ids: ids.to_vec(),
+        ..BulkAction::default()
+    };
+    many::act(session, action, many, &format!("of the queue {queue}")).await
+}
+
+pub(super) async fn terminate(session: &Session<'_>, queue: &str, id: &str) -> Result<(), String> {
+    existing(session, queue).await?;
+    let operation = Kind::Terminate(JobId { id: id.to_owned() });
+    session.job_queue(queue).change(operation).await?;
+    let sentence = format!("Terminated job {id} of the queue {queue}.");
+    session.confirm(&object! { "queue": queue, "id": id }, &sentence)
+}
+
+pub(super) async fn set_paused(
+    session: &Session<'_>,
+    queue: &str,
+    is_paused: bool,
+) -> Result<(), String> {
+    existing(session, queue).await?;
+    let (operation, done) = match is_paused {
+        true => (Kind::Pause(Nothing {}), "Paused"),
+        false => (Kind::Resume(Nothing {}), "Resumed"),
+    };
+    session.job_queue(queue).change(operation).await?;
+    let json = object! { "queue": queue, "isPaused": is_paused };
+    session.confirm(&json, &format!("{done} the queue {queue}."))
+}

@@ -1,0 +1,42 @@
+//! `steadfast migrate`: prepares a PostgreSQL database for this version.
+
+use node::peers::{COLD_LEVEL, Contact};
+use store::{Member, Migration, PostgresAddress, PostgresError, PostgresStore};
+
+use crate::config::Migrate;
+use crate::error::{CommandError, ProcessError};
+
+/// Returns one line that says what has changed, and one more if something is left to do.
+pub(super) async fn migrate(flags: &Migrate) -> Result<String, CommandError> {
+    let missing = "name the database with --store postgres://USER@HOST/DATABASE";
+    let address = flags.postgres.address()?.ok_or(missing)?;
+    let needs_pack_index = !flags.buckets.urls()?.is_empty();
+    let failed = |cause| ProcessError::Postgres { address: address.to_string(), cause };
+    let mut migration = PostgresStore::migrate(&address).await.map_err(failed)?;
+    let mut left = String::new();
+    if needs_pack_index {
+        match older_node(&address).await.map_err(failed)? {
+            // That node could not start again.
+            Some(name) => {
+                left = format!(
+                    "The pack index is not created, because {name} runs an older version. Run this again after the upgrade.\n"
+                );
+            }
+            None => {
+                migration.to = PostgresStore::migrate_for_packs(&address).await.map_err(failed)?.to;
+            }
+        }
+    }
+    let done = match migration {
+        Migration { from: 0, to } => format!("created the tables, with version {to}"),
+        Migration { from, to } if from == to => format!("the tables have version {to} already"),
+        Migration { from, to } => format!("brought the tables from version {from} to {to}"),
+    };
+    Ok(format!("{address}: {done}.\n{left}"))
+}
+
+async fn older_node(address: &PostgresAddress) -> Result<Option<String>, PostgresError> {
+    let is_older = |it: &&Member| it.holds_lease() && Contact::of(it).is_below(COLD_LEVEL);
+    let view = PostgresStore::view(address).await?;
+    Ok(view.members.iter().find(is_older).map(|member| member.name.to_string()))
+}

@@ -1,0 +1,140 @@
+//! `steadfast retention`: shows and changes a retention, and ends its grace period.
+
+use std::time::Duration;
+
+use engine::values::time::{duration, wire};
+use proto::steadfast::api::v1::{
+    DescribeStorageRequest, DescribeStorageResponse, EndGracePeriodRequest,
+};
+use proto::temporal::api::namespace::v1::NamespaceConfig;
+use proto::temporal::api::workflowservice::v1::{DescribeNamespaceRequest, UpdateNamespaceRequest};
+use text::duration::precise;
+
+use super::json::object;
+use super::many::ask;
+use super::page::printable;
+use super::session::Session;
+use super::words::{counted, of_wire, rfc_3339};
+use crate::config::retention_command::RetentionCommand;
+
+pub(super) async fn retention(
+    session: &Session<'_>,
+    command: &RetentionCommand,
+) -> Result<(), String> {
+    let ending = |audit_log, apply| {
+        let namespace = if audit_log { String::new() } else { session.namespace.clone() };
+        EndGracePeriodRequest { namespace, audit_log, apply }
+    };
+    match *command {
+        RetentionCommand::Show => show(session).await,
+        RetentionCommand::Set { span, now, yes } => {
+            if now && !yes {
+                ask_to_delete(session, span).await?;
+            }
+            set(session, span).await?;
+            if now {
+                session.call(ending(false, true)).await?;
+            }
+            show(session).await
+        }
+        RetentionCommand::Undo { audit_log } => end(session, ending(audit_log, false)).await,
+        RetentionCommand::Apply { audit_log, yes } => {
+            match (yes, audit_log) {
+                (true, _) => {}
+                (false, true) => ask("delete the entries that are older than --audit-retention")?,
+                (false, false) => ask_to_delete(session, wanted(session).await?).await?,
+            }
+            end(session, ending(audit_log, true)).await
+        }
+    }
+}
+
+async fn wanted(session: &Session<'_>) -> Result<Duration, String> {
+    let request =
+        DescribeNamespaceRequest { namespace: session.namespace.clone(), ..Default::default() };
+    let config = session.call(request).await?.config.unwrap_or_default();
+    Ok(duration(config.workflow_execution_retention_ttl.as_ref()))
+}
+
+async fn report(
+    session: &Session<'_>,
+    retention: Duration,
+) -> Result<DescribeStorageResponse, String> {
+    let (namespace, retention) = (session.namespace.clone(), Some(wire(retention)));
+    let request =
+        DescribeStorageRequest { namespace, retention, accept_old: true, ..Default::default() };
+    session.call(request).await
+}
+
+async fn ask_to_delete(session: &Session<'_>, retention: Duration) -> Result<(), String> {
+    let runs = counted(report(session, retention).await?.expired_runs, "closed run");
+    let (namespace, retention) = (printable(&session.namespace), precise(retention));
+    ask(&format!(
+        "delete {runs} of the namespace {namespace}, and its events and streams that are older than {retention}"
+    ))
+}
+
+async fn set(session: &Session<'_>, retention: Duration) -> Result<(), String> {
+    let config = NamespaceConfig {
+        workflow_execution_retention_ttl: Some(wire(retention)),
+        ..Default::default()
+    };
+    let (namespace, config) = (session.namespace.clone(), Some(config));
+    match session.call(UpdateNamespaceRequest { namespace, config, ..Default::default() }).await {
+        // The API has Temporal's sentence, which names no cause.
+        Err(refusal) if refusal.contains("valid retention period") => Err(format!(
+            "a retention of {} is below the server's minimum, which is 1 h by default; write a longer one, such as 30d or 3mo",
+            precise(retention)
+        )),
+        answer => answer.map(drop),
+    }
+}
+
+async fn show(session: &Session<'_>) -> Result<(), String> {
+    let retention = wanted(session).await?;
+    let report = report(session, retention).await?;
+    let waiting = report.problems.first();
+    let json = object! {
+        "namespace": session.namespace, "retentionSeconds": retention.as_secs_f64(),
+        "waitsSince": rfc_3339(of_wire(waiting.and_then(|it| it.since))), "olderRuns": report.expired_runs,
+    };
+    let mut lines = vec![format!(
+        "The namespace {} has a retention of {}.",
+        session.namespace,
+        precise(retention)
+    )];
+    if let Some(waiting) = waiting {
+        let runs = counted(report.expired_runs, "closed run");
+        lines.extend([
+            format!("{} So far, that affects {runs}.", waiting.summary),
+            waiting.advice.clone(),
+        ]);
+    }
+    session.answer(&json, &String::from_iter(lines.iter().map(|line| printable(line) + "\n")))
+}
+
+async fn end(session: &Session<'_>, request: EndGracePeriodRequest) -> Result<(), String> {
+    let ended = session.call(request.clone()).await?;
+    let retention = duration(ended.retention.as_ref());
+    let whose = match request.audit_log {
+        true => "the audit log".to_owned(),
+        false => format!("the namespace {}", request.namespace),
+    };
+    let state = format!("{whose} has a retention of {}", precise(retention));
+    let sentence = match (ended.was_waiting, request.apply) {
+        (false, false) => {
+            return Err(printable(&format!(
+                "there is nothing to undo: {state}, and no shorter one waits"
+            )));
+        }
+        (false, true) => format!("No shorter retention waits: {state}."),
+        (true, true) => format!("Applied: {state}, and the server deletes what is older."),
+        (true, false) if request.audit_log => {
+            format!("Undone: {state}. Correct --audit-retention before the next start.")
+        }
+        (true, false) => format!("Undone: {state}."),
+    };
+    let json =
+        object! { "wasWaiting": ended.was_waiting, "retentionSeconds": retention.as_secs_f64() };
+    session.confirm(&json, &sentence)
+}

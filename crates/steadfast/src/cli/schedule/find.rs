@@ -1,0 +1,145 @@
+//! Finds the recurring work that a person has named.
+
+use proto::steadfast::api::v1::{
+    DescribeRecurringWorkRequest, ListRecurringWorkRequest, RecurringKey, RecurringKind,
+    RecurringWork,
+};
+use proto::temporal::api::workflowservice::v1::DescribeScheduleRequest;
+
+use crate::cli::missing::did_you_mean;
+use crate::cli::page::printable;
+use crate::cli::session::Session;
+use crate::cli::temporal::quoted;
+use crate::config::schedule_command::Named;
+
+pub(super) const PAGE_MAX: usize = 1000;
+/// How many choices an error names.
+const NAMED_MAX: usize = 5;
+
+pub(super) async fn describe(
+    session: &Session<'_>,
+    key: &RecurringKey,
+) -> Result<RecurringWork, String> {
+    let (namespace, key) = (session.namespace.clone(), Some(key.clone()));
+    let described = session.call(DescribeRecurringWorkRequest { namespace, key }).await?;
+    Ok(described.work.unwrap_or_default())
+}
+
+/// "the cron function shop-cleanup"
+pub(super) fn in_words(key: &RecurringKey) -> String {
+    format!("the {} {}", key.kind().noun(), key.id)
+}
+
+pub(super) async fn key_of(session: &Session<'_>, named: &Named) -> Result<RecurringKey, String> {
+    let Named { id, kind, queue } = named;
+    let keys = keys_and_notes(session, named, id).await?.into_iter().map(|(key, _)| key);
+    let (mut exact, partial): (Vec<_>, Vec<_>) = keys.partition(|key| key.id == *id);
+    if exact.len() > 1 {
+        let choices = Vec::from_iter(exact.iter().take(NAMED_MAX).map(flag_for)).join(" or ");
+        return Err(printable(&format!("{} things have the id {id}; add {choices}", exact.len())));
+    }
+    if let Some(key) = exact.pop() {
+        return Ok(key);
+    }
+    if let Some(key) = line_named(session, &partial, id).await? {
+        return Ok(key);
+    }
+    let hint = if partial.is_empty() {
+        let all = keys_and_notes(session, named, "").await?;
+        renamed(&all, id).or_else(|| did_you_mean(id, all.iter().map(|(key, _)| key.id.as_str())))
+    } else {
+        let mut ids = Vec::from_iter(partial.iter().take(NAMED_MAX).map(|key| key.id.as_str()));
+        ids.dedup();
+        Some(format!("did you mean {}?", ids.join(" or ")))
+    };
+    let hint = hint.unwrap_or_else(|| "steadfast schedule list lists all".to_owned());
+    let what = match queue {
+        Some(queue) => format!("job scheduler {id} of the queue {queue}"),
+        None => format!("{} {id}", kind.unwrap_or_default().noun()),
+    };
+    Err(printable(&format!("there is no {what} in the namespace {}; {hint}", session.namespace)))
+}
+
+/// The line `CRONTAB.NAME`, if only one crontab has a line with this name.
+async fn line_named(
+    session: &Session<'_>,
+    keys: &[RecurringKey],
+    name: &str,
+) -> Result<Option<RecurringKey>, String> {
+    let lines = Vec::from_iter(keys.iter().filter(|key| may_be_line(key, name)));
+    let [key] = lines[..] else { return Ok(None) };
+    Ok(crontab_of(session, &key.id).await?.map(|_| key.clone()))
+}
+
+/// The ids of the first lines with this name, of all crontabs.
+pub(in crate::cli) async fn lines_named(
+    session: &Session<'_>,
+    name: &str,
+) -> Result<Vec<String>, String> {
+    let named = Named { id: name.to_owned(), kind: Some(RecurringKind::Schedule), queue: None };
+    let mut ids = Vec::new();
+    for (key, _) in keys_and_notes(session, &named, &format!(".{name}")).await? {
+        if ids.len() < NAMED_MAX
+            && may_be_line(&key, name)
+            && crontab_of(session, &key.id).await?.is_some()
+        {
+            ids.push(key.id);
+        }
+    }
+    Ok(ids)
+}
+
+fn may_be_line(key: &RecurringKey, name: &str) -> bool {
+    key.kind() == RecurringKind::Schedule
+        && key.id.split_once('.').is_some_and(|(_, line)| line == name)
+}
+
+/// The name of the crontab of which the schedule is a line.
+pub(super) async fn crontab_of(session: &Session<'_>, id: &str) -> Result<Option<String>, String> {
+    let (namespace, schedule_id) = (session.namespace.clone(), id.to_owned());
+    Ok(session.call(DescribeScheduleRequest { namespace, schedule_id }).await?.crontab())
+}
+
+/// A name that a line of a crontab has got later is only in its note, "NAME in PATH".
+fn renamed(all: &[(RecurringKey, String)], typed: &str) -> Option<String> {
+    all.iter().find_map(|(key, note)| {
+        let ((crontab, _), (name, _)) = (key.id.split_once('.')?, note.split_once(" in /")?);
+        (typed == name || typed.split_once('.') == Some((crontab, name)))
+            .then(|| format!("the line {name} has kept its first id, {}", key.id))
+    })
+}
+
+/// What tells it from others with its id.
+fn flag_for(key: &RecurringKey) -> String {
+    match key.job_queue.as_str() {
+        "" => format!("--kind {}", key.kind().name()),
+        queue => format!("--queue {}", quoted(queue).unwrap_or_else(|| queue.to_owned())),
+    }
+}
+
+/// All of the named kind and queue that have `search` in their id.
+async fn keys_and_notes(
+    session: &Session<'_>,
+    named: &Named,
+    search: &str,
+) -> Result<Vec<(RecurringKey, String)>, String> {
+    let mut request = ListRecurringWorkRequest {
+        namespace: session.namespace.clone(),
+        kind: named.kind.unwrap_or_default().into(),
+        search: search.to_owned(),
+        page_size: PAGE_MAX as i32,
+        ..Default::default()
+    };
+    let mut keys: Vec<(RecurringKey, String)> = Vec::new();
+    loop {
+        let page = session.call(request.clone()).await?;
+        keys.extend(page.work.into_iter().filter_map(|work| Some((work.key?, work.note))));
+        if page.next_page_token.is_empty() {
+            keys.retain(|(key, _)| {
+                named.queue.as_ref().is_none_or(|queue| key.job_queue == *queue)
+            });
+            return Ok(keys);
+        }
+        request.next_page_token = page.next_page_token;
+    }
+}

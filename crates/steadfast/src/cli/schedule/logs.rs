@@ -1,0 +1,97 @@
+//! Prints the log of a run, and follows it.
+
+use std::io::{IsTerminal as _, stdout};
+
+use proto::steadfast::api::v1::{RecurringKey, RecurringRun, RunOutcome};
+use proto::steadfast::jobs::v1::JobState;
+use text::log::{on_screen, plain};
+
+use super::POLL_INTERVAL;
+use super::find::{describe, in_words};
+use crate::cli::job::{log_page, state_of_job};
+use crate::cli::json::object;
+use crate::cli::page::{is_unprintable, printable};
+use crate::cli::session::{Session, print, remark};
+
+pub(super) async fn logs(
+    session: &Session<'_>,
+    key: &RecurringKey,
+    run_id: Option<&str>,
+    follows: bool,
+) -> Result<(), String> {
+    let run = chosen_run(session, key, run_id).await?;
+    let (mut from, mut lines) = (0, Vec::<String>::new());
+    loop {
+        // The state comes first, so that no last line can come between the two calls.
+        let is_open = is_open(session, key, &run).await?;
+        let page = log_page(session, &run.job_queue, &run.id, from).await?;
+        if from < page.removed() {
+            remark("[lines that the job has not kept]\n");
+        }
+        if session.is_json {
+            lines.extend(page.lines.iter().flat_map(|entry| entry.split('\n')).map(str::to_owned));
+        } else if !print(&text(&page.lines))? {
+            return Ok(());
+        }
+        from = page.next_after(from);
+        match (from < page.end(), follows && is_open) {
+            (true, _) => {}
+            (false, true) => tokio::time::sleep(POLL_INTERVAL).await,
+            (false, false) => break,
+        }
+    }
+    if from == 0 && !session.is_json {
+        remark(&(printable(&format!("The log of the run {} is empty.", run.id)) + "\n"));
+    }
+    session.answer(&object! { "id": run.id, "queue": run.job_queue, "log": lines }, "")
+}
+
+fn text(entries: &[String]) -> String {
+    if !stdout().is_terminal() {
+        return plain(entries);
+    }
+    let is_code = |letter: char| is_unprintable(letter) && !matches!(letter, '\n' | '\t');
+    on_screen(entries).replace(is_code, "\u{fffd}")
+}
+
+async fn chosen_run(
+    session: &Session<'_>,
+    key: &RecurringKey,
+    id: Option<&str>,
+) -> Result<RecurringRun, String> {
+    let mut runs = describe(session, key).await?.runs.into_iter();
+    let found = runs.find(|run| !run.id.is_empty() && id.is_none_or(|id| run.id == id));
+    let what = in_words(key);
+    Err(printable(&match (found, id) {
+        (Some(run), _) if run.is_job() => return Ok(run),
+        (Some(run), _) => {
+            let why = session.command("why", &[&run.id], &[("--run-id", &run.run_id)]);
+            let why = why.unwrap_or_else(|| "steadfast why".to_owned());
+            format!("the runs of {what} are no jobs, so they have no log; try {why}")
+        }
+        (None, Some(id)) => {
+            format!("{id} is not among the last runs of {what}; steadfast schedule show lists them")
+        }
+        (None, None) => format!("{what} has not run yet"),
+    }))
+}
+
+/// Whether the log may still grow. It is an error if the job is gone.
+async fn is_open(
+    session: &Session<'_>,
+    key: &RecurringKey,
+    run: &RecurringRun,
+) -> Result<bool, String> {
+    let mut state = state_of_job(session, &run.job_queue, &run.id).await?;
+    if state.is_none() {
+        // A schedule lists a run a moment before the queue has its job.
+        let runs = describe(session, key).await?.runs;
+        if runs.iter().any(|listed| listed.id == run.id && listed.outcome() == RunOutcome::Open) {
+            return Ok(true);
+        }
+        state = state_of_job(session, &run.job_queue, &run.id).await?;
+    }
+    let (queue, id) = (&run.job_queue, &run.id);
+    let gone = || printable(&format!("the queue {queue} no longer keeps the job {id} and its log"));
+    Ok(!matches!(state.ok_or_else(gone)?, JobState::Completed | JobState::Failed))
+}

@@ -1,0 +1,50 @@
+//! `steadfast schedule`, for all four kinds of recurring work.
+//!
+//! [`find`] finds what an id means. [`show`] and [`logs`] print it, and [`change`] changes it.
+//! [`runners`] finds out who is missing.
+
+mod change;
+mod find;
+mod logs;
+mod runners;
+mod show;
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use self::find::key_of;
+pub(super) use self::find::lines_named;
+use super::session::Session;
+use crate::config::schedule_command::ScheduleCommand;
+
+/// How often a command that waits asks the server.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+pub(super) async fn schedule(
+    session: &Session<'_>,
+    asked: &ScheduleCommand,
+) -> Result<ExitCode, String> {
+    match asked {
+        ScheduleCommand::List(asked) => show::list(session, asked).await?,
+        ScheduleCommand::Show { named, limit } => {
+            show::show(session, &key_of(session, named).await?, *limit).await?;
+        }
+        ScheduleCommand::Run { named, wait } => {
+            return change::run(session, &key_of(session, named).await?, *wait).await;
+        }
+        ScheduleCommand::Pause { named, reason } => {
+            let reason = reason.clone().unwrap_or_default();
+            change::pause(session, &key_of(session, named).await?, reason).await?;
+        }
+        ScheduleCommand::Resume(named) => {
+            change::resume(session, &key_of(session, named).await?).await?
+        }
+        ScheduleCommand::Logs { named, run, follow } => {
+            logs::logs(session, &key_of(session, named).await?, run.as_deref(), *follow).await?;
+        }
+        ScheduleCommand::Set { named, grace, clock_changes } => {
+            change::set(session, &key_of(session, named).await?, *grace, *clock_changes).await?;
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,37 @@
+//! Finds out whether anybody is there to do the jobs of recurring work. A call that fails means that nothing is known.
+
+use proto::steadfast::api::v1::{RecurringKey, RecurringKind, RecurringRun};
+use proto::steadfast::jobs::v1::JobState;
+
+use super::find::crontab_of;
+use crate::cli::job::state_of_job;
+use crate::cli::session::Session;
+
+/// Says who is missing, if the job of an open run waits for them.
+pub(super) async fn awaited(
+    session: &Session<'_>,
+    key: &RecurringKey,
+    run: &RecurringRun,
+) -> Option<String> {
+    let state = state_of_job(session, &run.job_queue, &run.id).await.ok()??;
+    let waits = matches!(state, JobState::Waiting | JobState::Prioritized);
+    if !waits || !lacks_worker(session, &run.job_queue).await {
+        return None;
+    }
+    let crontab = match key.kind() {
+        RecurringKind::Schedule => crontab_of(session, &key.id).await.ok()?,
+        _ => None,
+    };
+    Some(match crontab {
+        Some(name) => format!(
+            "Waiting for a runner of the crontab {name}: start one with steadfast cron FILE."
+        ),
+        None => format!("Waiting for a worker of the queue {}: none is connected.", run.job_queue),
+    })
+}
+
+async fn lacks_worker(session: &Session<'_>, queue: &str) -> bool {
+    session.job_queue(queue).clients().await.is_ok_and(|found| {
+        found.waiting_takes == 0 && !found.clients.iter().any(|client| client.is_worker)
+    })
+}

@@ -1,0 +1,158 @@
+//! What the commands about the work of a namespace share: the connection, the output, and how times look.
+
+use std::io::{ErrorKind, Write as _, stderr, stdout};
+
+use bytes::Bytes;
+use client::{BoxFuture, Caller, Client, JobCaller, JobQueue, Method, Transport};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use prost::DecodeError;
+use proto::steadfast::jobs::v1::Refusal;
+use proto::temporal::api::errordetails::v1::NamespaceNotFoundFailure;
+use tonic::Status;
+
+use super::connect::{connect, failure};
+use super::json::{self, Json};
+use super::missing;
+use super::page::{Style, printable};
+use super::temporal::{self, Target};
+use crate::config::calling::Calling;
+use crate::config::{Remote, TextOrJson};
+
+pub(super) struct Session<'a> {
+    pub client: Client,
+    pub remote: &'a Remote,
+    pub namespace: String,
+    pub is_json: bool,
+    pub style: Style,
+    pub zone: TimeZone,
+    /// What a command that this one suggests needs to reach the same namespace.
+    pub place: Target,
+}
+
+impl<'a> Session<'a> {
+    pub(super) async fn open(calling: &'a Calling, style: Style) -> Result<Self, String> {
+        let Calling { namespace, output, remote } = calling;
+        // Temporal's command line reads the same environment variables.
+        let unless = |value: &str, variable: &str, default: &str| {
+            let own = std::env::var(variable).unwrap_or_else(|_| default.to_owned());
+            (value != own).then(|| value.to_owned())
+        };
+        let place = Target {
+            namespace: unless(namespace, "TEMPORAL_NAMESPACE", "default"),
+            address: unless(&remote.address, "TEMPORAL_ADDRESS", "127.0.0.1:7233"),
+            tls: temporal::tls_flags(remote),
+            is_plain_by_default: remote.security.tls.is_none() && !remote.uses_tls(),
+            ..Target::default()
+        };
+        Ok(Self {
+            client: connect(remote).await?,
+            remote,
+            namespace: namespace.clone(),
+            is_json: *output == TextOrJson::Json,
+            style,
+            zone: TimeZone::system(),
+            place,
+        })
+    }
+
+    pub(super) async fn call<R: proto::Request>(&self, request: R) -> Result<R::Response, String> {
+        client::typed::call(self, request).await
+    }
+
+    pub(super) fn job_queue(&self, name: &str) -> JobQueue<'_, Self> {
+        JobQueue::new(self, name)
+    }
+
+    /// Why a call has failed, in one line.
+    pub(super) async fn refusal(&self, status: &Status) -> String {
+        printable(&match client::detail::<NamespaceNotFoundFailure>(status) {
+            Some(_) => missing::namespace(&self.client, &self.namespace).await,
+            None => failure(self.remote, status),
+        })
+    }
+
+    /// Prints the form that the user has asked for. `text` must be printable.
+    pub(super) fn answer(&self, json: &Json, text: &str) -> Result<(), String> {
+        if self.is_json { print(&json::document(json)) } else { print(text) }.map(drop)
+    }
+
+    /// As [`Self::answer`], with one sentence that may have users' text.
+    pub(super) fn confirm(&self, json: &Json, sentence: &str) -> Result<(), String> {
+        self.answer(json, &(printable(sentence) + "\n"))
+    }
+
+    /// A command of this program for the same namespace. `None` if a terminal cannot show it.
+    pub(super) fn command(
+        &self,
+        name: &str,
+        arguments: &[&str],
+        flags: &[(&str, &str)],
+    ) -> Option<String> {
+        temporal::own(name, arguments, flags, &self.place)
+    }
+
+    /// A time in the user's zone. It is empty without one.
+    pub(super) fn time(&self, time: Option<Timestamp>) -> String {
+        self.formatted(time, "%Y-%m-%d %H:%M:%S %Z")
+    }
+
+    /// The same for tables.
+    pub(super) fn short_time(&self, time: Option<Timestamp>) -> String {
+        let year = |time: Timestamp| self.zone.to_datetime(time).year();
+        let is_this_year = time.map(year) == Some(year(Timestamp::now()));
+        self.formatted(time, if is_this_year { "%b %d %H:%M:%S" } else { "%Y-%m-%d %H:%M" })
+    }
+
+    fn formatted(&self, time: Option<Timestamp>, format: &str) -> String {
+        let local = time.map(|time| time.to_zoned(self.zone.clone()));
+        local.map(|local| local.strftime(format).to_string()).unwrap_or_default()
+    }
+}
+
+impl Transport for Session<'_> {
+    type Error = String;
+
+    fn send(&self, method: Method, request: Bytes) -> BoxFuture<'_, Result<Bytes, String>> {
+        Box::pin(async move {
+            match self.client.call_raw(method, request).await {
+                Ok(reply) => Ok(reply),
+                Err(status) => Err(self.refusal(&status).await),
+            }
+        })
+    }
+}
+
+impl Caller for Session<'_> {
+    fn unreadable(&self, _: Method, cause: DecodeError) -> String {
+        printable(&failure(self.remote, &Status::internal(cause.to_string())))
+    }
+}
+
+impl JobCaller for Session<'_> {
+    type JobError = String;
+
+    fn namespace(&self) -> String {
+        self.namespace.clone()
+    }
+
+    fn refused(_: &str, refusal: Refusal) -> String {
+        printable(&refusal.message)
+    }
+}
+
+/// Writes to the standard output. False if the reader has enough, as `head` does.
+pub(super) fn print(text: &str) -> Result<bool, String> {
+    let mut stdout = stdout().lock();
+    match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
+        Ok(()) => Ok(true),
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
+        Err(error) => Err(format!("the output cannot be written: {error}")),
+    }
+}
+
+/// Writes to the standard error.
+pub(super) fn remark(text: &str) {
+    // If nobody reads it, there is nobody to tell.
+    let _ = stderr().write_all(text.as_bytes());
+}

@@ -1,0 +1,313 @@
+//! `steadfast why`: asks a server to explain an execution.
+
+use std::process::ExitCode;
+
+use client::Client;
+use engine::explain::plain;
+use jiff::tz::TimeZone;
+use proto::steadfast::api::v1::{
+    Action, ActionKind, Condition, ExplainExecutionRequest, Explanation, Reason, RecurringKey,
+    RecurringKind, Text,
+};
+use proto::temporal::api::common::v1::{Payload, WorkflowExecution};
+use proto::temporal::api::enums::v1::EventType;
+use proto::temporal::api::errordetails::v1::NamespaceNotFoundFailure;
+use proto::temporal::api::history::v1::history_event::Attributes;
+use proto::temporal::api::workflowservice::v1::{
+    GetWorkflowExecutionHistoryRequest, GetWorkflowExecutionHistoryReverseRequest,
+};
+use tonic::{Code, Status};
+use ui::Runbook;
+
+use super::json::{Json, given, object};
+use super::page::{self, printable};
+use super::session::{Session, remark};
+use super::temporal::{self, Start, Target};
+use super::words::{of_wire, rfc_3339, word};
+use super::{NEEDS_ATTENTION, any_id, missing, runbook, schedule, web_ui};
+use crate::config::work::Why;
+
+/// A longer input is not repeated in a command.
+const INPUT_MAX: usize = 500;
+
+/// An explanation, with what it is about.
+struct Answer {
+    why: Explanation,
+    target: Target,
+    runbook: Option<Runbook>,
+    /// The address of the web UI.
+    origin: Option<String>,
+}
+
+pub(super) async fn why(session: &Session<'_>, asked: &Why) -> Result<ExitCode, String> {
+    let (why, mut target) = explained(session, asked).await?;
+    complete(&session.client, &session.namespace, &why, &mut target).await;
+    let runbook = match subject(&target).0 {
+        "activity" => Runbook::for_activity(&why),
+        "function" | "function-run" => Runbook::for_function(&why),
+        _ => Runbook::for_explanation(&why),
+    };
+    let origin = web_ui::origin(&session.client, session.remote).await;
+    let answer = Answer { why, target, runbook, origin };
+    session.answer(&answer.json(session), &answer.text(session))?;
+    Ok(ExitCode::from(if asked.check && answer.is_stuck() { NEEDS_ATTENTION } else { 0 }))
+}
+
+async fn explained(session: &Session<'_>, asked: &Why) -> Result<(Explanation, Target), String> {
+    let id = |id: &Option<String>| id.clone().unwrap_or_default();
+    let mut target = Target {
+        workflow_id: id(&asked.workflow_id),
+        run_id: id(&asked.run_id),
+        activity_id: id(&asked.activity_id),
+        schedule_id: id(&asked.schedule_id),
+        job_queue: id(&asked.job_queue),
+        job_id: id(&asked.job_id),
+        function_run_id: id(&asked.function_run),
+        function_id: id(&asked.function_id),
+        ..session.place.clone()
+    };
+    let is_any_kind = asked.workflow_id.is_some()
+        && !asked.is_workflow
+        && asked.run_id.is_none()
+        && asked.activity_id.is_none();
+    let mut answer = ask(session, &target).await;
+    if is_any_kind
+        && answer.as_ref().is_err_and(is_missing)
+        && let Some(other) = any_id::target(session, &target.workflow_id).await?
+    {
+        answer = ask(session, &other).await;
+        target = other;
+    }
+    let name = given(if is_any_kind { &target.workflow_id } else { &target.schedule_id });
+    if answer.as_ref().is_err_and(is_missing)
+        && let Some(name) = name
+        && let Some(line) = line_named(session, name).await?
+    {
+        answer = ask(session, &line).await;
+        target = line;
+    }
+    match answer {
+        Ok(why) => Ok((why, target)),
+        Err(status) if is_missing(&status) && status.message().contains("not found") => {
+            Err(printable(&not_found(session, &target, is_any_kind).await))
+        }
+        // The server says which activity of a workflow or which job is not there.
+        Err(status) => Err(session.refusal(&status).await),
+    }
+}
+
+/// The line of a crontab that has this name.
+///
+/// # Errors
+/// Several crontabs have one.
+async fn line_named(session: &Session<'_>, name: &str) -> Result<Option<Target>, String> {
+    // An older server has no such list.
+    match schedule::lines_named(session, name).await.unwrap_or_default().as_slice() {
+        [] => Ok(None),
+        [id] => {
+            if !session.is_json {
+                remark(&format!("About the schedule {}:\n", printable(id)));
+            }
+            Ok(Some(Target { schedule_id: id.clone(), ..session.place.clone() }))
+        }
+        ids => Err(printable(&format!(
+            "several crontabs have a line {name}; did you mean {}?",
+            ids.join(" or ")
+        ))),
+    }
+}
+
+async fn ask(session: &Session<'_>, target: &Target) -> Result<Explanation, Status> {
+    let target = target.clone();
+    let recurring = given(&target.scheduler_id).map(|id| RecurringKey {
+        job_queue: target.job_queue.clone(),
+        ..RecurringKey::new(RecurringKind::JobScheduler, id)
+    });
+    let request = ExplainExecutionRequest {
+        namespace: session.namespace.clone(),
+        workflow_id: target.workflow_id,
+        activity_id: target.activity_id,
+        schedule_id: target.schedule_id,
+        run_id: target.run_id,
+        job_queue: target.job_queue,
+        job_id: target.job_id,
+        function_run_id: target.function_run_id,
+        function_id: target.function_id,
+        recurring,
+    };
+    Ok(session.client.call(request).await?.explanation.unwrap_or_default())
+}
+
+fn is_missing(status: &Status) -> bool {
+    status.code() == Code::NotFound && client::detail::<NamespaceNotFoundFailure>(status).is_none()
+}
+
+/// The kind and the id of what is explained.
+fn subject(target: &Target) -> (&'static str, &str) {
+    let ids = [
+        ("job", &target.job_id),
+        ("job-scheduler", &target.scheduler_id),
+        ("job-queue", &target.job_queue),
+        ("function-run", &target.function_run_id),
+        ("function", &target.function_id),
+        ("schedule", &target.schedule_id),
+        ("activity", &target.activity_id),
+    ];
+    let (kind, id) =
+        ids.into_iter().find(|(_, id)| !id.is_empty()).unwrap_or(("workflow", &target.workflow_id));
+    (kind, id)
+}
+
+impl Answer {
+    /// One job or run that has failed has ended. A queue, a function or a schedule that fails does not do its work.
+    fn is_stuck(&self) -> bool {
+        let is_failing = matches!(
+            (subject(&self.target).0, self.why.condition(), self.why.reason()),
+            ("job-queue", _, Reason::JobsFailed)
+                | ("function", Condition::Failed, _)
+                | (_, _, Reason::ScheduleActionFails)
+        );
+        self.why.condition() == Condition::Stuck
+            || self.why.reason() == Reason::DeadFlow
+            || is_failing
+    }
+
+    fn page(&self, session: &Session<'_>) -> Option<String> {
+        Some(self.origin.clone()? + &web_ui::path(&session.namespace, &self.target))
+    }
+
+    fn command(&self, action: &Action) -> Option<String> {
+        temporal::command(action, &self.target)
+    }
+
+    fn text(&self, session: &Session<'_>) -> String {
+        let mut text =
+            page::explanation(&self.why, &session.zone, session.style, |it| self.command(it));
+        if let Some(help) = self.runbook {
+            text += &format!("\nRunbook: {}\n  {}\n", help.title(), runbook::command(help));
+            text.extend(self.origin.iter().map(|origin| format!("  {origin}{}\n", help.path())));
+        }
+        if let Some(page) = self.page(session) {
+            let mut actions = self.why.next_steps.iter().filter_map(|step| step.action.as_ref());
+            let is_ours =
+                |action| self.command(action).is_some_and(|it| it.starts_with("steadfast "));
+            let note = match actions.all(is_ours) {
+                true => "The same with all steps, as a page:",
+                false => "Without the program temporal, use the buttons of this page:",
+            };
+            text += &format!("\n{note}\n  {page}\n");
+        }
+        text
+    }
+
+    fn json(&self, session: &Session<'_>) -> Json {
+        let Self { why, target, .. } = self;
+        let words = |text: &Option<Text>| text.as_ref().map(|text| plain(text, &TimeZone::UTC));
+        let evidence = why.evidence.iter().map(|it| {
+            object! { "level": word(it.level().as_str_name(), "LEVEL_"), "text": words(&it.text) }
+        });
+        let steps = why.next_steps.iter().map(|step| {
+            let command = step.action.as_ref().and_then(|action| self.command(action));
+            object! { "text": words(&step.text), "command": command }
+        });
+        let (kind, id) = subject(target);
+        object! {
+            "kind": kind, "id": id, "queue": given(&target.job_queue), "isStuck": self.is_stuck(),
+            "condition": word(why.condition().as_str_name(), "CONDITION_"),
+            "reason": why.reason().as_str_name(), "summary": words(&why.sentence),
+            "since": rfc_3339(of_wire(why.since)), "evidence": Vec::from_iter(evidence),
+            "nextSteps": Vec::from_iter(steps), "runbook": self.runbook.map(Runbook::name),
+            "url": self.page(session),
+        }
+    }
+}
+
+/// Reads from the workflow's history what the commands need. What cannot be read is left to the user.
+async fn complete(client: &Client, namespace: &str, why: &Explanation, target: &mut Target) {
+    if target.workflow_id.is_empty() {
+        return;
+    }
+    let execution = Some(WorkflowExecution {
+        workflow_id: target.workflow_id.clone(),
+        run_id: target.run_id.clone(),
+    });
+    let own = |kind: ActionKind| {
+        let actions = why.next_steps.iter().filter_map(|step| step.action.as_ref());
+        actions.into_iter().find(|action| action.kind() == kind && action.execution.is_none())
+    };
+    if let Some(again) = own(ActionKind::StartAgain) {
+        let first = GetWorkflowExecutionHistoryRequest {
+            namespace: namespace.to_owned(),
+            execution: execution.clone(),
+            maximum_page_size: 1,
+            ..Default::default()
+        };
+        let history = client.call(first).await.ok().and_then(|answer| answer.history);
+        let first = history.and_then(|history| history.events.into_iter().next()?.attributes);
+        if let Some(Attributes::WorkflowExecutionStartedEventAttributes(started)) = first {
+            let input = started.input.unwrap_or_default().payloads;
+            let workflow_type = started.workflow_type.unwrap_or_default().name;
+            let is_wrong = why.reason() == Reason::UnknownWorkflowType;
+            target.start = Some(Start {
+                workflow_type: if is_wrong { "TYPE".to_owned() } else { workflow_type },
+                replaces: is_wrong || !again.value.is_empty(),
+                task_queue: match &*again.value {
+                    "" => started.task_queue.unwrap_or_default().name,
+                    right => right.to_owned(),
+                },
+                input: input.iter().map(argument).collect(),
+            });
+        }
+    }
+    let actions = why.next_steps.iter().filter_map(|step| step.action.as_ref());
+    let mut resets = actions.filter(|action| action.kind() == ActionKind::ResetWorkflow);
+    if let Some(before) = resets.find(|action| action.event_id > 0) {
+        let last = GetWorkflowExecutionHistoryReverseRequest {
+            namespace: namespace.to_owned(),
+            execution: before.execution.clone().or(execution),
+            ..Default::default()
+        };
+        let history = client.call(last).await.ok().and_then(|answer| answer.history);
+        // The step follows from the workflow task that ended last before it.
+        let task = history.unwrap_or_default().events.into_iter().find(|event| {
+            event.event_id < before.event_id
+                && event.event_type() == EventType::WorkflowTaskCompleted
+        });
+        target.reset_to = task.map(|event| event.event_id);
+    }
+}
+
+/// An argument of a workflow as JSON, or a word for the user to replace.
+fn argument(payload: &Payload) -> String {
+    let is_json = payload.metadata.get("encoding").is_some_and(|kind| kind == "json/plain");
+    let text = std::str::from_utf8(&payload.data).ok();
+    let text = text.filter(|text| is_json && text.len() <= INPUT_MAX);
+    text.unwrap_or("JSON").to_owned()
+}
+
+/// Says what is not there, and what the user may have meant.
+async fn not_found(session: &Session<'_>, target: &Target, is_any_kind: bool) -> String {
+    let Session { client, namespace, .. } = session;
+    let (what, id) = match given(&target.workflow_id) {
+        Some(id) => ("workflow", id),
+        None => subject(target),
+    };
+    let mut meant = match what {
+        "workflow" => missing::workflow(client, namespace, id).await,
+        "schedule" => missing::schedules(client, namespace, id).await,
+        _ => None,
+    };
+    if is_any_kind && meant.is_none() {
+        meant = any_id::similar(session, id).await;
+    }
+    let list = match what {
+        "workflow" | "activity" | "schedule" => temporal::list(what, target),
+        _ => session.command("find", &[id], &[]),
+    };
+    let known = meant.or(list.map(|list| format!("see {list}")));
+    let known = known.map(|known| format!("; {known}")).unwrap_or_default();
+    let run = given(&target.run_id).map(|run| format!(" with the run {run}")).unwrap_or_default();
+    let other = if is_any_kind { ", and nothing else has this id" } else { "" };
+    let what = what.replace('-', " ");
+    format!("there is no {what} {id}{run} in the namespace {namespace}{other}{known}")
+}

@@ -1,0 +1,572 @@
+//! The command line: `steadfast dev`, with the flags of `temporal server start-dev`, so that existing
+//! scripts work, and the commands for people (`tools`).
+
+#![allow(rustdoc::bare_urls, reason = "the comments of flags are their help")]
+
+mod accepted;
+mod access;
+pub(crate) mod access_command;
+mod alerts;
+mod app_url;
+pub(crate) mod audit;
+pub(crate) mod calling;
+mod cluster;
+pub(crate) mod cold;
+#[cfg(test)]
+mod commands_page;
+pub(crate) mod cron;
+mod error;
+pub(crate) mod event_command;
+mod file;
+pub(crate) mod function_command;
+mod growth;
+pub(crate) mod init;
+pub(crate) mod job_command;
+mod log_level;
+mod mistake;
+pub(crate) mod moving;
+mod output;
+mod postgres;
+pub(crate) mod quota_command;
+mod remote;
+pub(crate) mod retention_command;
+pub(crate) mod schedule_command;
+mod secret;
+mod shared;
+mod short_help;
+mod sign_in;
+pub(crate) mod site;
+mod span;
+#[cfg(test)]
+mod tests;
+mod tls;
+mod tools;
+mod traces;
+mod values;
+pub(crate) mod work;
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::{Path, PathBuf};
+
+use clap::builder::NonEmptyStringValueParser;
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
+use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
+use engine::search::search_attributes::{self, SearchAttributeType};
+
+use self::accepted::Accepted;
+use self::access::AccessFlags;
+use self::alerts::{AlertFlags, PingFlags};
+pub(crate) use self::cluster::ClusterFlags;
+pub(crate) use self::error::FlagError;
+pub(crate) use self::file::FromFile;
+pub(crate) use self::mistake::explain;
+pub(crate) use self::output::TextOrJson;
+pub(crate) use self::postgres::{PostgresFlag, postgres_address};
+pub(crate) use self::remote::{Remote, Security};
+pub(crate) use self::short_help::short_help;
+use self::tls::TlsFlags;
+pub(crate) use self::tools::{AlertsCommand, Doctor, Mcp, Migrate, Tool};
+use self::traces::TraceFlags;
+use self::values::{
+    parse_ip, parse_origin, parse_search_attribute, parse_setting, parse_truth_value,
+};
+use crate::server::{AccessOptions, CodecOptions};
+
+/// A durable-execution server for workflows, background jobs and event-driven functions.
+///
+/// Keep the client that you have: Temporal's SDKs, BullMQ, or Inngest's SDKs.
+#[derive(Debug, Parser)]
+#[command(
+    name = "steadfast",
+    version,
+    max_term_width = 100,
+    args_override_self = true,
+    mut_subcommands = file::with_flag,
+    after_help = "\
+Examples:
+  steadfast init hello       write a project with a first workflow; or --kind steps, job or function
+  steadfast dev              serve on 127.0.0.1:7233, with the web UI on http://127.0.0.1:8233
+  steadfast why order-1      why does this workflow, job or run not progress?"
+)]
+pub(crate) struct CommandLine {
+    /// What to do.
+    #[command(subcommand)]
+    pub command: Command,
+    #[arg(skip)]
+    pub from_file: FromFile,
+}
+
+/// What to do.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    #[command(flatten)]
+    Serve(Serve),
+    #[command(flatten)]
+    Tool(Tool),
+}
+
+/// Commands that run a server.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Serve {
+    /// Serve on this machine, with everything in one SQLite file.
+    #[command(after_help = "\
+Examples:
+  steadfast dev                                   keeps everything in ./steadfast.db
+  steadfast dev -f /data/app.db -n billing        another file, and a second namespace
+  steadfast dev --in-memory --port 7300           keeps nothing; the web UI is on port 8300")]
+    Dev(Box<Dev>),
+    /// Serve in production. Like `dev`, but you must say where the data is: in PostgreSQL, or in a SQLite file.
+    #[command(after_help = "\
+Examples:
+  steadfast start --store postgres://steadfast@db.internal/app --ip 0.0.0.0 --auth
+  steadfast start --db-filename /var/lib/steadfast/steadfast.db
+  steadfast start --config /etc/steadfast/steadfast.toml")]
+    Start(Box<Dev>),
+    /// How Temporal's command line spells `dev`.
+    #[command(hide = true, subcommand)]
+    Server(ServerCommand),
+    /// Serve for tests of workflows, in memory, with a clock that skips time. SDKs start it as `steadfast PORT`.
+    #[command(
+        display_order = 100,
+        after_help = "\
+Examples:
+  steadfast test-server 7300 --enable-time-skipping"
+    )]
+    TestServer(TestServer),
+}
+
+/// Settings of `steadfast test-server`.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct TestServer {
+    /// Port of the gRPC API.
+    pub port: u16,
+    /// Start with a clock that may skip time. By default the clock is locked, and tests unlock it.
+    #[arg(long)]
+    pub enable_time_skipping: bool,
+}
+
+/// How Temporal's command line spells `dev`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ServerCommand {
+    /// Like `steadfast dev`, but in memory unless a file is given, as in Temporal's server. Test environments of SDKs start
+    /// many servers at a time with this command, and each must be new.
+    StartDev(Box<Dev>),
+}
+
+impl CommandLine {
+    /// Reads a command line. If it begins with a port, it is for the test server: this is how SDKs start it.
+    ///
+    /// # Errors
+    /// If the command line or the configuration file is not valid.
+    pub(crate) fn read(arguments: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
+        let mut arguments: Vec<OsString> = arguments.into_iter().collect();
+        let is_port =
+            |argument: &OsString| argument.to_str().is_some_and(|text| text.parse::<u16>().is_ok());
+        if arguments.get(1).is_some_and(is_port) {
+            arguments.insert(1, "test-server".into());
+        }
+        let mut command = Self::complete();
+        let typed = arguments.clone();
+        let from_file = FromFile::extend(&command, &mut arguments)?;
+        let matches = command.try_get_matches_from_mut(arguments);
+        let matches = matches.map_err(|error| from_file.blame(error))?;
+        mistake::check_files(&matches, &from_file)?;
+        let mut line =
+            Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+        if let Command::Tool(Tool::Doctor(doctor)) = &mut line.command {
+            doctor.prints_json = doctor.dev.output == OutputFormat::Json && has_output_flag(typed);
+        }
+        let places = line.dev_flags().map(Dev::places).unwrap_or_default();
+        if let [one, other, ..] = places[..] {
+            let text = format!("{one} and {other} exclude each other: choose one");
+            return Err(command.error(ErrorKind::ArgumentConflict, from_file.locate(&text)));
+        }
+        if matches!(&line.command, Command::Serve(Serve::Start(dev)) if dev.in_memory || places.is_empty())
+        {
+            let text =
+                "steadfast start needs --store postgres://USER@HOST/DATABASE or --db-filename FILE";
+            return Err(command.error(ErrorKind::MissingRequiredArgument, text));
+        }
+        Ok(Self { from_file, ..line })
+    }
+
+    fn dev_flags(&self) -> Option<&Dev> {
+        match &self.command {
+            Command::Serve(
+                Serve::Dev(dev) | Serve::Start(dev) | Serve::Server(ServerCommand::StartDev(dev)),
+            ) => Some(dev),
+            Command::Tool(Tool::Doctor(doctor)) => Some(&doctor.dev),
+            Command::Tool(Tool::Alerts(AlertsCommand::Test(dev))) => Some(dev),
+            Command::Serve(Serve::TestServer(_)) | Command::Tool(_) => None,
+        }
+    }
+
+    /// All commands and flags, with the values that they accept.
+    pub(crate) fn complete() -> clap::Command {
+        in_any_case(with_truth_values(without_service_links(Self::command())))
+    }
+}
+
+impl Serve {
+    /// The settings of the server to run, and those of the test server if it is one.
+    pub(crate) fn settings(self) -> (Dev, Option<TestServer>) {
+        match self {
+            Self::Dev(dev) | Self::Start(dev) => (*dev, None),
+            Self::Server(ServerCommand::StartDev(mut dev)) => {
+                dev.in_memory |= dev.places().is_empty();
+                (*dev, None)
+            }
+            Self::TestServer(test) => (Dev::for_tests(test.port), Some(test)),
+        }
+    }
+}
+
+/// Whether the arguments themselves have `--output`, and not only a variable or the configuration file.
+fn has_output_flag(arguments: Vec<OsString>) -> bool {
+    let matches = CommandLine::complete().ignore_errors(true).try_get_matches_from(arguments).ok();
+    let source = matches.and_then(|matches| matches.subcommand()?.1.value_source("output"));
+    source == Some(ValueSource::CommandLine)
+}
+
+/// Lets flags with a list of values accept them in any letter case.
+fn in_any_case(command: clap::Command) -> clap::Command {
+    let command = command.mut_args(|flag| match flag.get_possible_values().is_empty() {
+        true => flag,
+        false => flag.ignore_case(true),
+    });
+    command.mut_subcommands(in_any_case)
+}
+
+/// Ignores the variables that Kubernetes sets for a Service called `steadfast`, such as `STEADFAST_PORT=tcp://10.0.0.7:7233`.
+fn without_service_links(command: clap::Command) -> clap::Command {
+    let command = command.mut_args(|flag| {
+        let value = flag.get_env().and_then(std::env::var_os).unwrap_or_default();
+        if value.as_encoded_bytes().starts_with(b"tcp://") { flag.env(None) } else { flag }
+    });
+    command.mut_subcommands(without_service_links)
+}
+
+/// Lets flags without a value also accept one, in all forms of Temporal's server: `--headless`, `--headless=false`,
+/// `--headless=0`.
+fn with_truth_values(command: clap::Command) -> clap::Command {
+    let command = command.mut_args(|flag| match flag.get_action() {
+        ArgAction::SetTrue => flag
+            .action(ArgAction::Set)
+            .value_parser(parse_truth_value)
+            .num_args(0..=1)
+            .require_equals(true)
+            .default_missing_value("true")
+            .default_value("false")
+            .hide_default_value(true)
+            .value_name("BOOL"),
+        _ => flag,
+    });
+    command.mut_subcommands(with_truth_values)
+}
+
+/// How log lines look.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum LogFormat {
+    /// One line each.
+    Text,
+    /// One JSON object each.
+    Json,
+    /// Several lines each, which are easy to read.
+    Pretty,
+}
+
+/// What is written to stdout. The names are those of Temporal's server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum OutputFormat {
+    /// A greeting with the addresses.
+    Text,
+    /// Nothing.
+    Json,
+    /// Nothing.
+    Jsonl,
+    /// Nothing.
+    None,
+}
+
+/// Settings of `steadfast dev` and `steadfast start`.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Dev {
+    /// The SQLite file. A server creates it if it does not exist. Default: steadfast.db.
+    #[arg(short = 'f', long, env = "STEADFAST_DB_FILENAME")]
+    pub db_filename: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub postgres: PostgresFlag,
+
+    /// Keep everything in memory. All data is lost when the server stops.
+    #[arg(long, env = "STEADFAST_IN_MEMORY")]
+    pub in_memory: bool,
+
+    /// Port of the gRPC API.
+    #[arg(short, long, env = "STEADFAST_PORT", default_value_t = 7233)]
+    pub port: u16,
+
+    /// Port of the JSON API, health checks and metrics. Default: ten above the API's port.
+    #[arg(long, env = "STEADFAST_HTTP_PORT")]
+    pub http_port: Option<u16>,
+
+    /// Another port for metrics and health checks. It serves nothing else.
+    #[arg(long, env = "STEADFAST_METRICS_PORT")]
+    pub metrics_port: Option<u16>,
+
+    /// Port of the web UI. Default: a thousand above the API's port.
+    #[arg(long, env = "STEADFAST_UI_PORT")]
+    pub ui_port: Option<u16>,
+
+    /// Do not serve the web UI.
+    #[arg(long, env = "STEADFAST_HEADLESS")]
+    pub headless: bool,
+
+    /// Address to listen on.
+    #[arg(long, env = "STEADFAST_IP", default_value = "127.0.0.1", value_parser = parse_ip)]
+    pub ip: IpAddr,
+
+    /// Address of the web UI. Default: the address of the API.
+    #[arg(long, env = "STEADFAST_UI_IP", value_parser = parse_ip)]
+    pub ui_ip: Option<IpAddr>,
+
+    /// The address under which people reach the web UI, such as https://steadfast.example.com.
+    ///
+    /// Single sign-on returns to it, and the links of alerts and of `steadfast why` lead to it.
+    #[arg(long, env = "STEADFAST_UI_URL", value_name = "URL", value_parser = parse_origin)]
+    pub ui_url: Option<String>,
+
+    /// A codec server that makes encrypted payloads readable in the web UI, such as https://codec.example.com/{namespace}.
+    #[arg(
+        long,
+        env = "STEADFAST_UI_CODEC_ENDPOINT",
+        value_name = "URL",
+        value_parser = NonEmptyStringValueParser::new()
+    )]
+    pub ui_codec_endpoint: Option<String>,
+
+    /// Send the access token with which a visitor opens the web UI on to the codec server.
+    #[arg(long, env = "STEADFAST_UI_CODEC_PASS_ACCESS_TOKEN")]
+    pub ui_codec_pass_access_token: bool,
+
+    /// Let the MCP tools at /mcp start, signal, retry, pause and stop work. Without it, they only read.
+    #[arg(long, env = "STEADFAST_MCP_ALLOW_WRITES")]
+    pub mcp_allow_writes: bool,
+
+    /// A namespace to create if it does not exist, besides `default`. Repeatable.
+    #[arg(
+        short,
+        long = "namespace",
+        env = "STEADFAST_NAMESPACE",
+        value_delimiter = ',',
+        value_parser = NonEmptyStringValueParser::new()
+    )]
+    pub namespaces: Vec<String>,
+
+    /// Where an app serves its functions, such as http://localhost:3000/api/inngest. Repeatable.
+    ///
+    /// The server asks the app for its functions every few seconds, and keeps them in the namespace `default`.
+    #[arg(
+        short = 'u',
+        long = "app-url",
+        alias = "sdk-url",
+        env = "STEADFAST_APP_URL",
+        value_name = "URL",
+        value_delimiter = ',',
+        value_parser = app_url::parse
+    )]
+    pub app_urls: Vec<String>,
+
+    /// Serve a copy of a database: call no app, Nexus handler or callback, send no alert, and only read the cold store.
+    ///
+    /// It runs no crontab. Workers that connect to this server still get its work. Timers and the retention go on, so the copy changes.
+    #[arg(long, env = "STEADFAST_TRIAL")]
+    pub trial: bool,
+
+    /// A search attribute to add to the namespaces above, as KEY=TYPE. Repeatable.
+    ///
+    /// Types: Text, Keyword, Int, Double, Bool, Datetime, KeywordList.
+    #[arg(
+        long = "search-attribute",
+        env = "STEADFAST_SEARCH_ATTRIBUTE",
+        value_name = "KEY=TYPE",
+        value_delimiter = ',',
+        value_parser = parse_search_attribute,
+    )]
+    pub search_attributes: Vec<(String, SearchAttributeType)>,
+
+    /// A setting by its name in Temporal's server, as KEY=JSON. Repeatable. Unknown ones are ignored.
+    #[arg(long = "dynamic-config-value", value_name = "KEY=JSON", value_parser = parse_setting)]
+    #[arg(env = "STEADFAST_DYNAMIC_CONFIG_VALUE")]
+    pub dynamic_config_values: Vec<(String, serde_json::Value)>,
+
+    /// What to log: debug, info, warn, error, never, or a filter by module.
+    #[arg(long, env = "STEADFAST_LOG_LEVEL", default_value = "warn", value_parser = log_level::parse)]
+    #[arg(value_hint = clap::ValueHint::Other)]
+    pub log_level: String,
+
+    /// How log lines look.
+    #[arg(long, env = "STEADFAST_LOG_FORMAT", value_enum, default_value = "text")]
+    pub log_format: LogFormat,
+
+    /// Write the settings to stderr before serving.
+    #[arg(long, env = "STEADFAST_LOG_CONFIG")]
+    pub log_config: bool,
+
+    /// What to write to stdout: text prints a greeting with the addresses, all other values print nothing.
+    #[arg(short, long, env = "STEADFAST_OUTPUT", value_enum, default_value = "text")]
+    pub output: OutputFormat,
+
+    #[command(flatten)]
+    pub growth: growth::GrowthFlags,
+
+    #[command(flatten)]
+    pub crontab: cron::CronFlags,
+
+    #[command(flatten)]
+    pub cold: cold::ColdFlags,
+
+    #[command(flatten)]
+    pub cluster: ClusterFlags,
+
+    #[command(flatten)]
+    pub sites: site::SiteFlags,
+
+    #[command(flatten)]
+    pub access: AccessFlags,
+
+    #[command(flatten)]
+    pub audit: audit::AuditFlags,
+
+    #[command(flatten)]
+    pub tls: TlsFlags,
+
+    #[command(flatten)]
+    pub alerts: AlertFlags,
+
+    #[command(flatten)]
+    pub pings: PingFlags,
+
+    #[command(flatten)]
+    pub traces: TraceFlags,
+
+    /// Flags of Temporal's server that have no effect here.
+    #[command(flatten)]
+    pub accepted: Accepted,
+}
+
+impl Dev {
+    /// A server for tests: in memory, HTTP on any free port.
+    fn for_tests(port: u16) -> Self {
+        Self {
+            db_filename: None,
+            postgres: PostgresFlag::default(),
+            in_memory: true,
+            port,
+            http_port: Some(0),
+            metrics_port: None,
+            ui_port: None,
+            headless: true,
+            ip: Ipv4Addr::LOCALHOST.into(),
+            ui_ip: None,
+            ui_url: None,
+            ui_codec_endpoint: None,
+            ui_codec_pass_access_token: false,
+            mcp_allow_writes: false,
+            namespaces: Vec::new(),
+            app_urls: Vec::new(),
+            trial: false,
+            search_attributes: Vec::new(),
+            dynamic_config_values: Vec::new(),
+            log_level: "warn".to_owned(),
+            log_format: LogFormat::Text,
+            log_config: false,
+            output: OutputFormat::Text,
+            audit: audit::AuditFlags::default(),
+            growth: growth::GrowthFlags::default(),
+            crontab: cron::CronFlags::default(),
+            cold: cold::ColdFlags::default(),
+            cluster: ClusterFlags::default(),
+            sites: site::SiteFlags::default(),
+            access: AccessFlags::default(),
+            tls: TlsFlags::default(),
+            alerts: AlertFlags::default(),
+            pings: PingFlags::default(),
+            traces: TraceFlags::default(),
+            accepted: Accepted::default(),
+        }
+    }
+
+    /// The given flags that say where the data is.
+    fn places(&self) -> Vec<&'static str> {
+        let flags = [
+            ("--in-memory", self.in_memory),
+            ("--db-filename", self.db_filename.is_some()),
+            ("--store", self.postgres.is_set()),
+        ];
+        flags.into_iter().filter(|(_, is_given)| *is_given).map(|(flag, _)| flag).collect()
+    }
+
+    /// The file where everything is kept, unless it is in memory or in PostgreSQL.
+    pub(crate) fn database(&self) -> Option<&Path> {
+        let file = self.db_filename.as_deref();
+        let has_file = !self.in_memory && !self.postgres.is_set();
+        has_file.then(|| file.unwrap_or(Path::new("steadfast.db")))
+    }
+
+    /// The HTTP port, and whether the user has chosen it.
+    pub(crate) fn http_port(&self) -> (u16, bool) {
+        match self.http_port {
+            Some(port) => (port, true),
+            // Port 0 means any free port, for gRPC and for HTTP.
+            None if self.port == 0 => (0, false),
+            None => (self.port.checked_add(10).unwrap_or(0), false),
+        }
+    }
+
+    /// The address and port of the web UI, and whether the user has chosen the port.
+    pub(crate) fn ui(&self) -> Option<(IpAddr, u16, bool)> {
+        let ip = self.ui_ip.unwrap_or(self.ip);
+        match self.ui_port {
+            _ if self.headless => None,
+            Some(port) => Some((ip, port, true)),
+            None if self.port == 0 => Some((ip, 0, false)),
+            None => Some((ip, self.port.checked_add(1000).unwrap_or(0), false)),
+        }
+    }
+
+    /// The settings of access control. `None` if it is off.
+    pub(crate) fn access_options(&self) -> Result<Option<AccessOptions>, FlagError> {
+        self.access.options(self.exposed_ip())
+    }
+
+    /// An address on which other machines can reach the server.
+    pub(crate) fn exposed_ip(&self) -> Option<IpAddr> {
+        let mut all = [self.ip].into_iter().chain(self.ui().map(|(ip, _, _)| ip));
+        all.find(|ip| !ip.to_canonical().is_loopback())
+    }
+
+    /// The codec server of the web UI.
+    pub(crate) fn codec(&self) -> Option<CodecOptions> {
+        let endpoint = self.ui_codec_endpoint.clone()?;
+        Some(CodecOptions { endpoint, pass_access_token: self.ui_codec_pass_access_token })
+    }
+
+    /// The port for metrics, unless another port serves them anyway.
+    pub(crate) fn metrics_port(&self) -> Option<u16> {
+        let ui = self.ui().map(|(ip, port, _)| (ip, port));
+        let others = [Some((self.ip, self.http_port().0)), ui];
+        self.metrics_port.filter(|port| !others.contains(&Some((self.ip, *port))))
+    }
+
+    /// Search attributes as the registry keeps them.
+    pub(crate) fn search_attributes(&self) -> BTreeMap<String, i32> {
+        let attributes = self.search_attributes.iter();
+        attributes
+            .map(|(name, kind)| (name.clone(), search_attributes::type_to_wire(*kind)))
+            .collect()
+    }
+}

@@ -1,0 +1,288 @@
+//! The flags and commands for the cold store (docs/operate/cold-store.md).
+
+use std::time::Duration;
+
+use base::secret::Secret;
+use clap::{Args, Subcommand};
+use cold::{BucketUrl, Buckets, Credentials, Settings};
+use jiff::Timestamp;
+use uuid::Uuid;
+
+use super::calling::{parse_text, parse_time};
+use super::span::parse_span_or_zero;
+use super::{FlagError, Remote, TextOrJson};
+use server::cold_store::{COLD_STORE, ColdOptions};
+
+const HEADING: &str = "Cold store";
+
+/// Where the packs are.
+#[derive(Debug, Clone, Default, Args)]
+#[group(skip)]
+pub(crate) struct BucketFlags {
+    /// A bucket for the histories of closed runs, as s3://BUCKET/PREFIX or file:///FOLDER. Repeatable.
+    ///
+    /// Each pack is written into all buckets, and read from the first one that has it. For another service than Amazon's, add
+    /// ?endpoint=https://HOST:PORT. A folder must exist, and all nodes must share it.
+    #[arg(long, env = "STEADFAST_COLD_STORE", value_name = "URL", value_delimiter = ',')]
+    #[arg(help_heading = HEADING, value_parser = super::secret::parser())]
+    cold_store: Vec<Secret>,
+
+    /// Where the keys for s3:// are: env, a file, or instance. Default: env.
+    ///
+    /// env reads AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. A file has these variables, or the form of ~/.aws/credentials.
+    /// Only instance asks the cloud's metadata service for the keys of the machine's role.
+    #[arg(long, env = "STEADFAST_COLD_CREDENTIALS", value_name = "SOURCE")]
+    #[arg(help_heading = HEADING, value_parser = super::secret::parser())]
+    // People paste the keys themselves here.
+    cold_credentials: Option<Secret>,
+}
+
+impl BucketFlags {
+    pub(crate) fn is_set(&self) -> bool {
+        !self.cold_store.is_empty()
+    }
+
+    pub(crate) fn urls(&self) -> Result<Vec<BucketUrl>, FlagError> {
+        let parse =
+            |url: &Secret| url.expose().parse().map_err(|why| FlagError::value(COLD_STORE, why));
+        self.cold_store.iter().map(parse).collect()
+    }
+
+    /// `None` without a cold store. It asks no bucket.
+    pub(crate) fn open(&self) -> Result<Option<Buckets>, FlagError> {
+        if !self.is_set() {
+            return Ok(None);
+        }
+        let source = self.cold_credentials.as_ref().map(|it| it.expose().parse::<Credentials>());
+        let source =
+            source.transpose().map_err(|why| FlagError::value("--cold-credentials", why))?;
+        let opened = Buckets::open(&self.urls()?, &source.unwrap_or_default());
+        opened.map(Some).map_err(|why| FlagError::value(COLD_STORE, why))
+    }
+}
+
+/// What a server does with its buckets.
+#[derive(Debug, Clone, Default, Args)]
+#[group(skip)]
+pub(crate) struct ColdFlags {
+    #[command(flatten)]
+    pub buckets: BucketFlags,
+
+    /// How long a closed run stays in the database before its history moves, such as 1h or 0s.
+    #[arg(long, env = "STEADFAST_COLD_AFTER", value_name = "SPAN", default_value = "1d")]
+    #[arg(help_heading = HEADING, value_parser = parse_span_or_zero)]
+    cold_after: Duration,
+
+    /// How long a pack stays in the bucket after its last run is gone. It must exceed the age of your oldest backup.
+    #[arg(long, env = "STEADFAST_COLD_KEEP", value_name = "SPAN", default_value = "35d")]
+    #[arg(help_heading = HEADING, value_parser = parse_span_or_zero)]
+    cold_keep: Duration,
+
+    /// Read cold runs, but never write or delete in a bucket. Use it for each copy of a database, such as a restored one in a drill.
+    #[arg(long, env = "STEADFAST_COLD_READ_ONLY", help_heading = HEADING)]
+    cold_read_only: bool,
+}
+
+impl super::Dev {
+    /// The flags for the cold store, with what `--trial` implies.
+    pub(crate) fn cold_flags(&self) -> ColdFlags {
+        ColdFlags { cold_read_only: self.cold.cold_read_only || self.trial, ..self.cold.clone() }
+    }
+}
+
+impl ColdFlags {
+    pub(crate) fn settings(&self) -> Settings {
+        Settings { after: self.cold_after, keep: self.cold_keep, is_read_only: self.cold_read_only }
+    }
+
+    pub(crate) fn options(&self) -> Result<Option<ColdOptions>, FlagError> {
+        let Some(buckets) = self.buckets.open()? else { return Ok(None) };
+        let mut options = ColdOptions::new(buckets);
+        options.settings = self.settings();
+        Ok(Some(options))
+    }
+
+    /// What all nodes should have in common, by the names that the operator knows. Nothing without a cold store.
+    pub(super) fn shared(&self) -> Vec<(String, String)> {
+        let mut urls = self.shown_urls();
+        if urls.is_empty() {
+            return Vec::new();
+        }
+        urls.sort();
+        let settings = format!("{:?}", (self.cold_after, self.cold_keep, self.cold_read_only));
+        vec![
+            (COLD_STORE.to_owned(), urls.join(",")),
+            ("the flags for the cold store".to_owned(), settings),
+        ]
+    }
+
+    /// For the greeting. `None` without a cold store.
+    pub(crate) fn summary(&self) -> Option<String> {
+        let when = match self.cold_after {
+            _ if self.cold_read_only => "read-only, so no run moves".to_owned(),
+            Duration::ZERO => "closed runs move there at once".to_owned(),
+            after => format!("closed runs move there after {}", text::duration::rounded(after)),
+        };
+        self.buckets.is_set().then(|| format!("{}; {when}", self.shown_urls().join(" and ")))
+    }
+
+    /// A server with a malformed one does not start.
+    fn shown_urls(&self) -> Vec<String> {
+        self.buckets.urls().unwrap_or_default().iter().map(ToString::to_string).collect()
+    }
+}
+
+/// What `steadfast cold` does.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ColdCommand {
+    /// Read every pack in every bucket, and report what is missing or damaged.
+    ///
+    /// It calls a server that runs, and needs the role admin in *. The exit code is 2 if it finds such a fault. It also lists
+    /// objects that the database does not know, as after a restore. They do no harm.
+    Check(Check),
+    /// Bring all cold runs back into the database, so that the server can do without its cold store.
+    ///
+    /// It calls a server that runs, and needs the role admin in *. The database needs room for the histories, which are several
+    /// times as large as their packs. The server goes on if you end this command, also after a restart; run it again to watch.
+    /// No run moves until you run it with --stop. The exit code is 2 if some runs cannot be read.
+    Recall(Recall),
+    /// Erase deleted and expired runs from the buckets now. This cannot be undone.
+    ///
+    /// Without it, their bytes stay until the last run of their pack is gone, and --cold-keep longer. Runs that the database
+    /// still has are never erased: delete them first. A restored backup cannot read the erased runs. It calls a server that runs,
+    /// and needs the role admin in *. The exit code is 2 if something is left: in a pack that cannot be read, in an old version of an
+    /// object, or because the named workflow still has a run.
+    Purge(Purge),
+    /// Make this database the owner of its buckets, after a restore or a move.
+    ///
+    /// Only the owner writes and deletes in a bucket. Never run this for a copy whose original is still needed. It also accepts a
+    /// bucket that has lost its content. It calls a server that runs, and needs the role admin in *.
+    Adopt(Adopt),
+    /// List the runs in the buckets, or print the history of one. It needs no server and no database.
+    ///
+    /// It also finds archived runs, and deleted ones that are not purged. The exit code is 2 if some packs cannot be read.
+    Find(Find),
+}
+
+/// How a command calls the server, and how it answers.
+#[derive(Debug, Args)]
+#[group(skip)]
+pub(crate) struct Asking {
+    /// How to print the answer.
+    #[arg(short, long, value_enum, default_value = "text")]
+    pub output: TextOrJson,
+
+    #[command(flatten)]
+    pub remote: Remote,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Check {
+    /// Copy each pack into the buckets that have no sound copy of it.
+    #[arg(long)]
+    pub repair: bool,
+
+    #[command(flatten)]
+    pub asking: Asking,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Recall {
+    /// End the recall, so that closed runs move to the cold store again.
+    #[arg(long)]
+    pub stop: bool,
+
+    #[command(flatten)]
+    pub asking: Asking,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Purge {
+    /// Only in this namespace, or in the deleted one with this id. Default: in all; with --workflow-id, in TEMPORAL_NAMESPACE or default.
+    #[arg(short, long, value_parser = parse_text)]
+    pub namespace: Option<String>,
+
+    /// Only the runs of this workflow, also in archives.
+    #[arg(short, long, value_name = "ID", value_parser = parse_text)]
+    pub workflow_id: Option<String>,
+
+    /// Also erase all runs that only an archive has.
+    #[arg(long, conflicts_with = "workflow_id")]
+    pub archives: bool,
+
+    /// Also erase from the packs that the database does not know, such as those from after its backup.
+    #[arg(long, conflicts_with = "workflow_id")]
+    pub unnamed: bool,
+
+    /// Count what would be erased, and change nothing.
+    #[arg(long)]
+    pub dry_run: bool,
+
+    /// Do not ask. Without a terminal, the command needs this.
+    #[arg(short, long)]
+    pub yes: bool,
+
+    #[command(flatten)]
+    pub asking: Asking,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Adopt {
+    /// Say what is in doubt, and change nothing.
+    #[arg(long)]
+    pub dry_run: bool,
+
+    /// Do not ask. Without a terminal, the command needs this.
+    #[arg(short, long)]
+    pub yes: bool,
+
+    #[command(flatten)]
+    pub asking: Asking,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Find {
+    /// Only the runs of this workflow. Default: all runs, the last closed first.
+    #[arg(value_name = "WORKFLOW_ID", value_parser = parse_text)]
+    pub id: Option<String>,
+
+    /// The same, as a flag.
+    #[arg(short, long, hide = true, conflicts_with = "id", value_parser = parse_text)]
+    pub workflow_id: Option<String>,
+
+    /// Only the run with this id.
+    #[arg(short, long, value_name = "ID")]
+    pub run_id: Option<Uuid>,
+
+    /// Only in the namespace with this name or id. Default: in all.
+    #[arg(short, long, value_parser = parse_text)]
+    pub namespace: Option<String>,
+
+    /// Only runs of this workflow type.
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
+    pub workflow_type: Option<String>,
+
+    /// Only runs that closed from this time on, such as 7d or 2026-03-17.
+    #[arg(long, alias = "since", value_name = "TIME", allow_hyphen_values = true)]
+    #[arg(value_parser = parse_time)]
+    pub after: Option<Timestamp>,
+
+    /// Only runs that closed before this time.
+    #[arg(long, alias = "until", value_name = "TIME", allow_hyphen_values = true)]
+    #[arg(value_parser = parse_time)]
+    pub before: Option<Timestamp>,
+
+    /// Print the history of the workflow's last run, as the JSON that replayers read.
+    #[arg(long)]
+    pub history: bool,
+
+    #[command(flatten)]
+    pub limit: super::calling::Limit,
+
+    /// How to print the list.
+    #[arg(short, long, value_enum, default_value = "text")]
+    pub output: TextOrJson,
+
+    #[command(flatten)]
+    pub buckets: BucketFlags,
+}

@@ -1,0 +1,64 @@
+//! The mistakes in flags and variables that the parser lets pass. No text repeats a value that may be a secret.
+
+use std::fmt::Display;
+use std::io;
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use server::alerts::SetupError;
+use store::site::SiteName;
+
+const NEEDS_POSTGRES: &str = "sites need PostgreSQL, and a SQLite file cannot have them; name this site's database with \
+    --store postgres://USER@HOST/DATABASE";
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FlagError {
+    /// The part of the server that reads the value has refused it.
+    #[error("{flag}: {cause}")]
+    Value { flag: String, cause: String },
+    /// `rule` continues a sentence that begins with the name, such as "must be a number".
+    #[error("{name} {rule}")]
+    Form { name: String, rule: &'static str },
+    #[error("{0} needs {1}")]
+    Needs(&'static str, &'static str),
+    #[error("{0} and {1} need each other")]
+    NeedEachOther(&'static str, &'static str),
+    #[error("{0} and {1} exclude each other: choose one")]
+    ExcludeEachOther(&'static str, &'static str),
+    #[error("{flag}: {} cannot be read: {cause}", file.display())]
+    Unreadable { flag: &'static str, file: PathBuf, cause: io::Error },
+    #[error(
+        "everybody who reaches {0} could read, change and delete everything; \
+         add --auth to demand a sign-in, or --allow-anyone-full-access if you want that"
+    )]
+    Exposed(IpAddr),
+    #[error(
+        "STEADFAST_ADMIN_KEY must have at least {length_min} characters, without spaces and dots; \
+         `openssl rand -hex 32` makes one"
+    )]
+    WeakAdminKey { length_min: usize },
+    #[error("--alert-smtp-security none would send the password unencrypted")]
+    UnencryptedPassword,
+    #[error(transparent)]
+    Alerts(#[from] SetupError),
+    #[error("--site: {NEEDS_POSTGRES}")]
+    SiteWithoutPostgres,
+    #[error("{NEEDS_POSTGRES}")]
+    SiteCommandWithoutPostgres,
+    #[error(
+        "the command names the site {named}, but --site says that this is {own}; run it with the flags of the site that should work"
+    )]
+    TwoSiteNames { named: SiteName, own: SiteName },
+    #[error("name this site with --site NAME, as its nodes have it")]
+    NoSiteName,
+}
+
+impl FlagError {
+    pub(crate) fn value(flag: &str, cause: impl Display) -> Self {
+        Self::Value { flag: flag.to_owned(), cause: cause.to_string() }
+    }
+
+    pub(super) fn form(name: &str, rule: &'static str) -> Self {
+        Self::Form { name: name.to_owned(), rule }
+    }
+}

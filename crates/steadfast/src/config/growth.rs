@@ -1,0 +1,62 @@
+//! The flags that say when the growth of the database is a problem (docs/operate/storage.md).
+
+use std::time::Duration;
+
+use api::storage::Settings;
+use clap::Args;
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+#[derive(Debug, Clone, Default, Args)]
+#[group(skip)]
+pub(crate) struct GrowthFlags {
+    /// The room that the database may take, such as 500GB. PostgreSQL does not tell the size of its disk.
+    ///
+    /// With it, the server says when that room is used up.
+    #[arg(long, env = "STEADFAST_DATABASE_DISK_SIZE", value_name = "SIZE")]
+    #[arg(value_parser = parse_size)]
+    database_disk_size: Option<Size>,
+
+    /// Report a disk that is full within this many days, if the database goes on growing; 0 means never. Default: 7.
+    #[arg(long, env = "STEADFAST_ALERT_DISK_DAYS", value_name = "DAYS")]
+    #[arg(help_heading = super::alerts::HEADING)]
+    alert_disk_days: Option<u16>,
+}
+
+/// In bytes. A configuration file has it as a string, unlike an integer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Size(u64);
+
+impl GrowthFlags {
+    pub(crate) fn settings(&self) -> Settings {
+        let given = self.alert_disk_days.map(|days| DAY * u32::from(days));
+        Settings {
+            disk_size: self.database_disk_size.map(|size| size.0),
+            warn_within: given.unwrap_or(Settings::default().warn_within),
+        }
+    }
+}
+
+/// Also takes the units of Kubernetes, such as `10Gi`. A number without a unit is most likely a mistake.
+fn parse_size(text: &str) -> Result<Size, &'static str> {
+    const WRONG: &str = "give a size with its unit, such as 500GB or 1.5TiB";
+    let text = text.trim().to_lowercase();
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).ok_or(WRONG)?);
+    let unit = unit.strip_suffix('b').unwrap_or(unit);
+    let (letter, base) = unit.strip_suffix('i').map_or((unit, 1000.0), |letter| (letter, 1024.0));
+    let power = (0..).zip(["", "k", "m", "g", "t", "p"]).find(|(_, name)| *name == letter);
+    let number: f64 = number.trim().parse().map_err(|_| WRONG)?;
+    let bytes = number * f64::powi(base, power.ok_or(WRONG)?.0);
+    (1.0..1e18).contains(&bytes).then_some(Size(bytes as u64)).ok_or(WRONG)
+}
+
+#[test]
+fn a_size_needs_a_unit() {
+    let sizes = [("60MB", 60_000_000), ("1.5 tb", 1_500_000_000_000), ("10Gi", 10 << 30)];
+    for (text, bytes) in sizes {
+        assert_eq!(parse_size(text), Ok(Size(bytes)));
+    }
+    for text in ["500", "0GB", "-1GB", "GB", "5 gigs", "1e99GB", ""] {
+        assert!(parse_size(text).is_err(), "{text}");
+    }
+}

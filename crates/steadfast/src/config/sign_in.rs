@@ -1,0 +1,127 @@
+//! The flags of sign-in to the web UI (docs/operate/sign-in.md).
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use access::{ClaimNames, OidcOptions, SessionOptions, SignInOptions};
+use base::secret::Secret;
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+
+use super::FlagError;
+use super::span::parse_span;
+
+#[derive(Debug, Clone, Default, Args)]
+#[command(next_help_heading = "Sign-in to the web UI")]
+pub(crate) struct SignInFlags {
+    /// A session ends after this time without a request of the visitor. Default: 2h.
+    #[arg(long, env = "STEADFAST_SESSION_IDLE_TIMEOUT", value_name = "SPAN", value_parser = parse_span)]
+    session_idle_timeout: Option<Duration>,
+
+    /// A session ends this long after its sign-in. Default: 12h.
+    #[arg(long, env = "STEADFAST_SESSION_LIFETIME", value_name = "SPAN", value_parser = parse_span)]
+    session_lifetime: Option<Duration>,
+
+    /// Offer single sign-on with this provider of OpenID Connect. Implies --auth.
+    ///
+    /// Register the web UI's address followed by /sign-in/callback as the redirect URI there.
+    #[arg(long, env = "STEADFAST_OIDC_ISSUER", value_name = "URL", requires = "oidc_client_id")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    oidc_issuer: Option<String>,
+
+    /// The id under which the provider knows this server.
+    #[arg(long, env = "STEADFAST_OIDC_CLIENT_ID", value_name = "ID", requires = "oidc_issuer")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    oidc_client_id: Option<String>,
+
+    /// The client's secret. Other users of this machine can read a command line, so prefer the variable or the file.
+    #[arg(
+        long,
+        env = "STEADFAST_OIDC_CLIENT_SECRET",
+        hide_env_values = true,
+        value_name = "SECRET"
+    )]
+    #[arg(value_parser = super::secret::parser())]
+    oidc_client_secret: Option<Secret>,
+
+    /// A file with the client's secret.
+    #[arg(long, env = "STEADFAST_OIDC_CLIENT_SECRET_FILE", value_name = "FILE")]
+    #[arg(requires = "oidc_issuer", conflicts_with = "oidc_client_secret")]
+    oidc_client_secret_file: Option<PathBuf>,
+
+    /// The scopes to ask for besides openid. Default: email,profile.
+    #[arg(long, env = "STEADFAST_OIDC_SCOPES", value_name = "SCOPE", value_delimiter = ',')]
+    #[arg(requires = "oidc_issuer", value_parser = NonEmptyStringValueParser::new())]
+    oidc_scopes: Vec<String>,
+
+    /// The claim that names a visitor, who must be unable to change it. Default: email if it is verified, else sub.
+    #[arg(long, env = "STEADFAST_OIDC_NAME_CLAIM", value_name = "NAME", requires = "oidc_issuer")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    oidc_name_claim: Option<String>,
+
+    /// The claim with entries such as billing:write. Default: permissions.
+    #[arg(long, env = "STEADFAST_OIDC_PERMISSIONS_CLAIM", value_name = "NAME")]
+    #[arg(requires = "oidc_issuer")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    oidc_permissions_claim: Option<String>,
+
+    /// The claim with a visitor's groups. Default: groups.
+    #[arg(
+        long,
+        env = "STEADFAST_OIDC_GROUPS_CLAIM",
+        value_name = "NAME",
+        requires = "oidc_issuer"
+    )]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    oidc_groups_claim: Option<String>,
+}
+
+impl SignInFlags {
+    pub(super) fn has_sso(&self) -> bool {
+        self.oidc_issuer.is_some()
+    }
+
+    pub(crate) fn options(&self) -> Result<SignInOptions, FlagError> {
+        Ok(SignInOptions { sessions: self.sessions(), oidc: self.oidc()? })
+    }
+
+    fn sessions(&self) -> SessionOptions {
+        let default = SessionOptions::default();
+        SessionOptions {
+            idle_timeout: self.session_idle_timeout.unwrap_or(default.idle_timeout),
+            lifetime: self.session_lifetime.unwrap_or(default.lifetime),
+        }
+    }
+
+    fn oidc(&self) -> Result<Option<OidcOptions>, FlagError> {
+        let Some((issuer, client_id)) = self.oidc_issuer.clone().zip(self.oidc_client_id.clone())
+        else {
+            return Ok(None);
+        };
+        let read = |file: &PathBuf| match std::fs::read_to_string(file) {
+            Ok(text) => Ok(Secret::from(text.trim().to_owned())),
+            Err(cause) => Err(FlagError::Unreadable {
+                flag: "--oidc-client-secret-file",
+                file: file.clone(),
+                cause,
+            }),
+        };
+        let from_file = self.oidc_client_secret_file.as_ref().map(read).transpose()?;
+        let client_secret = from_file.or_else(|| self.oidc_client_secret.clone());
+        Ok(Some(OidcOptions {
+            issuer,
+            client_id,
+            client_secret: client_secret.filter(|secret| !secret.expose().is_empty()),
+            client_secret_file: self.oidc_client_secret_file.clone(),
+            scopes: match self.oidc_scopes.is_empty() {
+                true => vec!["email".to_owned(), "profile".to_owned()],
+                false => self.oidc_scopes.clone(),
+            },
+            name_claim: self.oidc_name_claim.clone(),
+            claims: ClaimNames::or_default(
+                self.oidc_permissions_claim.as_deref(),
+                self.oidc_groups_claim.as_deref(),
+            ),
+        }))
+    }
+}

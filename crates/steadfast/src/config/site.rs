@@ -1,0 +1,227 @@
+//! The flags and commands for a second site (docs/operate/second-site.md).
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use base::secret::Secret;
+use clap::{Args, Subcommand};
+use store::PostgresAddress;
+use store::site::{GUARD_MIN, SiteName};
+
+use super::span::parse_span;
+use super::{FlagError, PostgresFlag, TextOrJson, postgres_address};
+
+/// One of the settings in a node's contact. Only a node that watches another site has it.
+pub(crate) const OTHER_SITE: &str = "--other-site";
+
+#[derive(Debug, Clone, Default, Args)]
+#[command(next_help_heading = "Second site, with --store")]
+pub(crate) struct SiteFlags {
+    /// The name of this site, such as east. Its nodes work only while it is the active site, and wait otherwise.
+    #[arg(id = "site", long = "site", env = "STEADFAST_SITE", value_name = "NAME")]
+    pub name: Option<SiteName>,
+
+    /// The database of the other site, in the form of --store. It is read for the lag, for the guard, and to notice a take-over.
+    #[arg(long, env = "STEADFAST_OTHER_SITE", value_name = "URL", hide_env_values = true)]
+    #[arg(value_parser = super::secret::parser())]
+    other_site: Option<Secret>,
+}
+
+impl SiteFlags {
+    pub(crate) fn has_other(&self) -> bool {
+        self.other_site.is_some()
+    }
+
+    pub(crate) fn other(&self) -> Result<Option<PostgresAddress>, FlagError> {
+        self.other_site.as_ref().map(|url| postgres_address(OTHER_SITE, url.expose())).transpose()
+    }
+
+    pub(crate) fn check_for_node(&self, store: &PostgresFlag) -> Result<(), FlagError> {
+        match &self.name {
+            Some(_) if !store.is_set() => Err(FlagError::SiteWithoutPostgres),
+            None if self.has_other() => {
+                Err(FlagError::Needs(OTHER_SITE, "--site with the name of this node's own site"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// What `steadfast site` does.
+#[derive(Debug, Subcommand)]
+pub(crate) enum SiteCommand {
+    /// Give the database sites, and make this one the active site. Its nodes may run meanwhile.
+    ///
+    /// From then on, each node needs --site to start, and older versions of the program cannot use the database.
+    Init(Named),
+    /// Show the active site, the guard, the nodes of both databases, and the lag.
+    ///
+    /// The exit code is 2 if the active site does not work, or the other one does not follow. The output names the cause and the host.
+    Status(Status),
+    /// Make the active site stop when the other one has not confirmed its commits for this long.
+    ///
+    /// A take-over is then safe also if nobody reaches the old site. The price: without the second site, the first one stops.
+    Guard(Guard),
+    /// Stop the active site without a loss, so that another one can work. Run it at the active site.
+    ///
+    /// When it says "promote now", promote the standby. If it breaks off, run it again, or hand back to the old site.
+    HandOver(HandOver),
+    /// Make this site the active one after the other was lost. Promote its database first.
+    TakeOver(TakeOver),
+    /// List what an unplanned switch has lost. Changes nothing.
+    Lost(Lost),
+}
+
+/// The databases of both sites, as a node of one of them has them.
+#[derive(Debug, Args)]
+pub(crate) struct Databases {
+    #[command(flatten)]
+    postgres: PostgresFlag,
+    /// Only gets a clear refusal.
+    #[arg(short = 'f', long, hide = true)]
+    db_filename: Option<PathBuf>,
+    #[command(flatten)]
+    pub sites: SiteFlags,
+}
+
+impl Databases {
+    pub(crate) fn own(&self) -> Result<PostgresAddress, FlagError> {
+        let address = self.postgres.address()?.filter(|_| self.db_filename.is_none());
+        address.ok_or(FlagError::SiteCommandWithoutPostgres)
+    }
+}
+
+/// The flags of a command that changes something.
+#[derive(Debug, Args)]
+pub(crate) struct Change {
+    /// How long to wait for each step. Default: 15s for the standby, and 90s for nodes that drain.
+    #[arg(long, value_name = "DURATION", value_parser = parse_span)]
+    pub timeout: Option<Duration>,
+    #[command(flatten)]
+    pub databases: Databases,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Named {
+    /// The site that should work. Default: --site.
+    pub name: Option<SiteName>,
+    #[command(flatten)]
+    pub change: Change,
+}
+
+impl Named {
+    /// The name of the site whose database is --store.
+    pub(crate) fn own_name(&self) -> Result<&SiteName, FlagError> {
+        match (&self.name, &self.change.databases.sites.name) {
+            (Some(name), Some(site)) if name != site => {
+                Err(FlagError::TwoSiteNames { named: name.clone(), own: site.clone() })
+            }
+            (Some(name), _) | (None, Some(name)) => Ok(name),
+            (None, None) => Err(FlagError::NoSiteName),
+        }
+    }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Status {
+    /// How to print the answer.
+    #[arg(short, long, value_enum, default_value = "text")]
+    pub output: TextOrJson,
+    #[command(flatten)]
+    pub databases: Databases,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Guard {
+    /// At least 10s, or off.
+    #[arg(value_name = "SPAN", value_parser = parse_guard)]
+    pub span: GuardSpan,
+    /// With off: also if the other site cannot confirm it. Nobody may take over there until it follows again.
+    #[arg(long)]
+    pub force: bool,
+    #[command(flatten)]
+    pub change: Change,
+}
+
+/// `None` switches the guard off.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct GuardSpan(pub Option<Duration>);
+
+fn parse_guard(text: &str) -> Result<GuardSpan, String> {
+    if text.eq_ignore_ascii_case("off") {
+        return Ok(GuardSpan(None));
+    }
+    let span = parse_span(text).ok().filter(|span| *span >= GUARD_MIN);
+    let wrong = || format!("give a span of at least {GUARD_MIN:?}, such as 30s or 5m, or off");
+    span.map(|span| GuardSpan(Some(span))).ok_or_else(wrong)
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct HandOver {
+    /// Go on although the other site's database or nodes do not seem ready to work. No commit is lost.
+    #[arg(long)]
+    pub force: bool,
+    #[command(flatten)]
+    pub named: Named,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct TakeOver {
+    /// You have made sure that no node of the other site runs, or can start. Needed without a guard.
+    #[arg(long)]
+    pub other_site_is_stopped: bool,
+    #[command(flatten)]
+    pub named: Named,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Lost {
+    #[command(flatten)]
+    pub store: PostgresFlag,
+
+    #[command(flatten)]
+    pub sites: SiteFlags,
+
+    /// The database of the site that was active before. It may be read-only, and must not be rewound yet. Default: --other-site.
+    #[arg(long, value_name = "URL", value_parser = super::secret::parser())]
+    pub old: Option<Secret>,
+
+    /// How to print the list. Only JSON has the inputs.
+    #[arg(short, long, value_enum, default_value = "text")]
+    pub output: TextOrJson,
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+
+    use super::*;
+    use crate::config::{Command, CommandLine, Tool};
+
+    fn own_name(words: &str) -> Result<String, FlagError> {
+        let line = format!("steadfast site take-over {words}");
+        let line = CommandLine::read(line.split_whitespace().map(OsString::from)).unwrap();
+        let Command::Tool(Tool::Site(command)) = &line.command else { panic!("{line:?}") };
+        let SiteCommand::TakeOver(asked) = &**command else { panic!("{line:?}") };
+        asked.named.own_name().map(ToString::to_string)
+    }
+
+    #[test]
+    fn a_site_is_named_by_an_argument_or_by_the_flag() {
+        for words in ["west", "--site west", "west --site west"] {
+            assert_eq!(own_name(words).unwrap(), "west");
+        }
+        for words in ["", "west --site east"] {
+            assert!(own_name(words).unwrap_err().to_string().contains("--site"), "{words}");
+        }
+    }
+
+    #[test]
+    fn a_guard_is_long_enough_or_off() {
+        assert_eq!(parse_guard("off"), Ok(GuardSpan(None)));
+        assert_eq!(parse_guard("10s"), Ok(GuardSpan(Some(GUARD_MIN))));
+        for wrong in ["9s", "0", "on", ""] {
+            assert!(parse_guard(wrong).unwrap_err().contains("at least 10s"), "{wrong}");
+        }
+    }
+}

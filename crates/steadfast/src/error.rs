@@ -1,0 +1,76 @@
+//! Why a process cannot start its node or go on, and why a command has failed.
+
+use std::io;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use net::tls::TlsError;
+use server::StartError;
+use store::survey::CommitObstacle;
+use store::{PostgresError, StoreError};
+
+use crate::config::FlagError;
+
+/// The error of a whole command. It is only printed.
+pub(crate) type CommandError = Box<dyn std::error::Error>;
+
+/// An `address` is that of the database, without its password.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ProcessError {
+    #[error(transparent)]
+    Flags(#[from] FlagError),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    #[error("no threads can be started: {0}")]
+    Threads(io::Error),
+    #[error("signals cannot be received: {0}")]
+    Signals(io::Error),
+    #[error(
+        "port {port} of {ip} is in use, maybe by another server; choose a free one with {flag}"
+    )]
+    PortInUse { ip: IpAddr, port: u16, flag: &'static str },
+    #[error("port {port} of {ip} cannot be opened: {cause}; see --ip and {flag}")]
+    PortNotOpened { ip: IpAddr, port: u16, flag: &'static str, cause: io::Error },
+    #[error("a port cannot be used: {0}")]
+    PortUnusable(io::Error),
+    #[error("the cluster port has no key: {0}")]
+    NoClusterKey(rustls::Error),
+    #[error("the cluster port has no address: {0}")]
+    NoClusterAddress(io::Error),
+    #[error("this node does not know its own address ({0}); give it with --cluster-address")]
+    NoRoute(io::Error),
+    #[error("{cause} ({advice})")]
+    File { cause: StoreError, advice: &'static str },
+    #[error(transparent)]
+    Panic(#[from] tokio::task::JoinError),
+    #[error("--store {address}: {cause}")]
+    Postgres { address: String, cause: PostgresError },
+    /// The gate of the site has never reached the database.
+    #[error("--store {address}: {cause}")]
+    Unreachable { address: String, cause: String },
+    #[error("{address} cannot commit: {cause}")]
+    CannotCommit { address: String, cause: CommitObstacle },
+    #[error(transparent)]
+    Clock(#[from] ClockOffset),
+    #[error(
+        "other nodes of this cluster have access control, and this one would open it to all callers; add --auth, \
+         or --allow-anyone-full-access if you want that"
+    )]
+    OpensCluster,
+    #[error(transparent)]
+    Start(#[from] StartError),
+    #[error("{task} has ended unexpectedly; start the server again")]
+    TaskEnded { task: String },
+}
+
+/// This machine's clock differs too much from the database's.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the clock of this machine is {offset:.1?} {side} the database's; set both with NTP, or raise --max-clock-offset ({offset_max:?})"
+)]
+pub(crate) struct ClockOffset {
+    pub offset: Duration,
+    /// "ahead of" or "behind".
+    pub side: &'static str,
+    pub offset_max: Duration,
+}

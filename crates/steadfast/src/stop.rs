@@ -1,0 +1,134 @@
+//! The signals that stop the server.
+//!
+//! A separate thread receives them, so that a server whose threads are all busy reacts, too. This thread ends the
+//! process if the server does not stop in time. All acknowledged work is durable by then, so nothing is lost.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::oneshot;
+
+use crate::output::Output;
+
+/// How long the server may take to stop, besides its [`Extension`]: longer than open calls may go on, shorter than the ten seconds
+/// after which containers are killed.
+const STOP_MAX: Duration = Duration::from_secs(8);
+
+/// The process's exit code when a second signal ends it.
+const INTERRUPTED: i32 = 130;
+/// The exit code when the server has not stopped in time.
+const LATE: i32 = 1;
+
+/// The server sets this if it needs more time, because calls to apps are under way.
+pub(crate) type Extension = Arc<OnceLock<Duration>>;
+
+/// Watches for signals. At the first one, `prepare` runs without a time limit, and then the receiver gets a message. From now on, no
+/// signal is missed, and none ends the process directly, so call this before the server takes requests.
+///
+/// # Errors
+/// Signals cannot be received, or no thread can be started.
+pub(crate) fn watch(
+    log: Output,
+    prepare: impl Future<Output = ()> + Send + 'static,
+) -> Result<oneshot::Receiver<Extension>, String> {
+    let wrong = |error: std::io::Error| format!("signals cannot be received: {error}");
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(wrong)?;
+    let mut signals = {
+        let _entered = runtime.enter();
+        StopSignals::watch().map_err(wrong)?
+    };
+    let (tell, told) = oneshot::channel();
+    std::thread::Builder::new()
+        .name("signals".to_owned())
+        .spawn(move || {
+            let code =
+                runtime.block_on(supervise(async || signals.next().await, prepare, tell, STOP_MAX));
+            log.finish();
+            std::process::exit(code);
+        })
+        .map_err(wrong)?;
+    Ok(told)
+}
+
+/// Passes the first signal on. If the process has not ended by itself after that, returns the exit code to end it with.
+async fn supervise(
+    mut signal: impl AsyncFnMut(),
+    prepare: impl Future<Output = ()>,
+    tell: oneshot::Sender<Extension>,
+    timeout: Duration,
+) -> i32 {
+    signal().await;
+    tracing::info!("stopping");
+    tokio::select! {
+        biased;
+        () = prepare => {}
+        () = signal() => return INTERRUPTED,
+    }
+    // The server may have failed to start meanwhile; then it ends anyway.
+    let extension = Extension::default();
+    let _ = tell.send(Arc::clone(&extension));
+    let late = async {
+        tokio::time::sleep(timeout).await;
+        tokio::time::sleep(extension.get().copied().unwrap_or_default()).await;
+    };
+    tokio::select! {
+        // A second signal means that the operator does not want to wait.
+        () = signal() => INTERRUPTED,
+        () = late => {
+            tracing::warn!("the server has not stopped in time; ending the process");
+            LATE
+        }
+    }
+}
+
+struct StopSignals {
+    interrupt: Signal,
+    terminate: Signal,
+}
+
+impl StopSignals {
+    fn watch() -> std::io::Result<Self> {
+        Ok(Self {
+            interrupt: signal(SignalKind::interrupt())?,
+            terminate: signal(SignalKind::terminate())?,
+        })
+    }
+
+    async fn next(&mut self) {
+        tokio::select! {
+            _ = self.interrupt.recv() => {}
+            _ = self.terminate.recv() => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::mpsc;
+
+    use super::*;
+
+    /// The server gets one message to stop. If it never stops, a second signal or the time limit ends the process.
+    #[tokio::test]
+    async fn the_process_ends_also_when_the_server_does_not() {
+        const DAY: Duration = Duration::from_secs(24 * 3600);
+        for (signals, timeout, code) in [(2, DAY, INTERRUPTED), (1, Duration::ZERO, LATE)] {
+            let (send, mut receive) = mpsc::unbounded_channel::<()>();
+            let (tell, told) = oneshot::channel();
+            let signal = async || {
+                receive.recv().await.unwrap();
+            };
+            send.send(()).unwrap();
+            let server = async {
+                told.await.unwrap();
+                for _ in 1..signals {
+                    send.send(()).unwrap();
+                }
+            };
+            let (ended, ()) = tokio::join!(supervise(signal, async {}, tell, timeout), server);
+            assert_eq!(ended, code);
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! A problem that several executions share, and the buttons for actions on jobs and functions.
+
+use maud::{Markup, html};
+use proto::steadfast::api::v1::link::Target;
+use proto::steadfast::api::v1::{Action, ActionKind, ClusterProblem, Level, Problem, Reason};
+
+use super::bulk_link;
+use super::{level_icon, recurring, text, workflow_address};
+use crate::kit::values::Values;
+use crate::kit::view::View;
+use runbooks::Runbook;
+
+/// An entry of a `ul.prob`.
+pub(crate) fn shown(view: &View, problem: &Problem) -> Markup {
+    let class = match problem.level() {
+        Level::Error => "is-bad",
+        Level::Warning => "is-warn",
+        _ => "is-off",
+    };
+    html! {
+        li class=(class) {
+            (level_icon(problem.level()))
+            div { p { (text(view, problem.sentence.as_ref())) } p { (text(view, problem.detail.as_ref())) } }
+            div.row { (buttons(view, problem)) }
+        }
+    }
+}
+
+/// What to do about a problem of the server. The API puts commands between backticks.
+pub(crate) fn advice(problem: &ClusterProblem) -> Markup {
+    html! {
+        @for (index, part) in problem.advice.split('`').enumerate() {
+            @if index % 2 == 1 { code { (part) } } @else { (part) }
+        }
+    }
+}
+
+/// Whether somebody should look. Limits and pauses that work as designed need no attention.
+pub(crate) fn needs_attention(problem: &Problem) -> bool {
+    problem.level() != Level::Info
+}
+
+/// The page that explains a problem.
+fn explaining_page(view: &View, problem: &Problem) -> Option<String> {
+    if let Some(key) = &problem.recurring {
+        return Some(recurring::address(view, key));
+    }
+    let Problem { job_queue, job_id, function_id, function_run_id, .. } = problem;
+    let example = problem.example.as_ref().filter(|run| !run.workflow_id.is_empty());
+    let is_of_one_job =
+        matches!(problem.reason(), Reason::DeadFlow | Reason::JobFails) && !job_id.is_empty();
+    Some(match (&problem.schedule_id[..], example, &problem.task_queue[..]) {
+        _ if is_of_one_job => view.link(["job-queues", job_queue, "jobs", job_id]),
+        _ if !job_queue.is_empty() => view.link(["job-queues", job_queue]),
+        _ if !function_run_id.is_empty() => view.link(["function-runs", function_run_id]),
+        _ if !function_id.is_empty() => view.link(["functions", function_id]),
+        ("", Some(run), _) => workflow_address(view, &run.workflow_id, &run.run_id),
+        ("", None, "") => return None,
+        ("", None, queue) => view.link(["task-queues", queue]),
+        (schedule, ..) => view.link(["schedules", schedule]),
+    })
+}
+
+/// The page that confirms an action on all that have a problem, and the words of its button.
+fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str)> {
+    let Problem { query, job_queue, function_id, error, .. } = problem;
+    let with_error = Values::of([("error", &error[..])]);
+    Some(match problem.reason() {
+        // Without the type of an activity, a step of the small SDK fails. Only its worker retries that.
+        Reason::ActivityFails if !query.is_empty() && !problem.activity_type.is_empty() => {
+            let all = [("about", "workflows"), ("all", "1"), ("action", "retry"), ("query", query)];
+            (Values::of(all).after(&view.link(["start-batch-operation"])), "Retry all…")
+        }
+        // Without an example, the queue has not kept the jobs.
+        Reason::JobsFailed if !problem.job_id.is_empty() => {
+            (bulk_link::for_jobs(view, job_queue, "retry-all", &with_error), "Retry all…")
+        }
+        Reason::FunctionFails if problem.level() == Level::Error && !error.is_empty() => (
+            bulk_link::for_runs(view, function_id, "replay", &with_error.with("status", "Failed")),
+            "Replay all…",
+        ),
+        Reason::Paused if !function_id.is_empty() => {
+            (view.link(["functions", function_id, "resume"]), "Resume…")
+        }
+        _ => return None,
+    })
+}
+
+fn buttons(view: &View, problem: &Problem) -> Markup {
+    let texts = [&problem.sentence, &problem.detail].into_iter().flatten();
+    let links =
+        texts.flat_map(|text| &text.spans).filter_map(|span| span.link.as_ref()?.target.as_ref());
+    let deployment = links.into_iter().find_map(|target| match target {
+        Target::WorkerDeployment(name) => Some(view.link(["worker-deployments", name])),
+        _ => None,
+    });
+    let runbook = Runbook::for_listed(problem);
+    html! {
+        @if let Some(why) = explaining_page(view, problem) { a.btn href=(why) { "Why?" } }
+        @if let Some(deployment) = deployment { a.btn href=(deployment) { "Its builds" } }
+        @if let Some((address, words)) = action_on_all(view, problem) { a.btn href=(address) { (words) } }
+        @if needs_attention(problem) { a.btn href=(runbook.path()) title=(runbook.title()) { "Runbook" } }
+    }
+}
+
+/// The button for an action on a job, a job queue, a function or a run of one. Nothing for other actions.
+pub(crate) fn action_button(view: &View, action: &Action) -> Markup {
+    let (job, name) = (action.job.clone().unwrap_or_default(), action.name.as_str());
+    let change = |act: &str, id: &str| {
+        Values::of([("act", act), ("id", id)]).after(&view.link([
+            "job-queues",
+            &job.queue,
+            "change",
+        ]))
+    };
+    let (address, words) = match action.kind() {
+        ActionKind::RetryJob => (change("retry", &job.id), "Retry job…"),
+        ActionKind::PromoteJob => (change("promote", &job.id), "Promote…"),
+        ActionKind::ResumeJobQueue => (change("resume", ""), "Resume queue…"),
+        ActionKind::RetryFailedJobs => (
+            bulk_link::for_jobs(view, &job.queue, "retry-all", &Values::of([("error", name)])),
+            "Retry these jobs…",
+        ),
+        ActionKind::ResumeFunction => {
+            (view.link(["functions", name, "resume"]), "Resume function…")
+        }
+        ActionKind::RerunFunction => (view.link(["function-runs", name, "rerun"]), "Rerun…"),
+        ActionKind::CancelFunctionRun => {
+            (view.link(["function-runs", name, "cancel"]), "Cancel run…")
+        }
+        _ => return html! {},
+    };
+    html! { a.btn href=(address) { (words) } }
+}
