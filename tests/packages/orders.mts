@@ -33,6 +33,14 @@ async function main() {
   await worker.stop();
 }
 
+export function fieldsOfCause({ cause } = new StepError('charge', 1, new Error('declined'))) {
+  return [cause.declineCode, cause.cause?.code];
+}
+
+export function withUnsetOptions({ ADDRESS, KEY, QUEUE, ID } = process.env) {
+  return connect({ address: ADDRESS, apiKey: KEY, taskQueue: QUEUE }).start(refund, { id: ID });
+}
+
 export async function mistakes(client: ReturnType<typeof connect>) {
   // @ts-expect-error An argument has the wrong type.
   await client.run(order, { args: [7, 2] });

@@ -14,7 +14,8 @@ from installed import does_all_work
 from user import ROOT, one, passes
 
 pytestmark = [pytest.mark.nightly, pytest.mark.timeout(2 * 3600)]
-CRATES = [tomllib.loads(file.read_text())["package"] for file in [*ROOT.glob("crates/*/Cargo.toml"), ROOT / "xtask/Cargo.toml"]]
+MANIFESTS = [*ROOT.glob("*crates/*/Cargo.toml"), ROOT / "xtask/Cargo.toml"]
+CRATES = [tomllib.loads(file.read_text())["package"] for file in MANIFESTS]
 
 
 def build(*command, cwd):

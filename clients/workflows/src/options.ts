@@ -1,7 +1,7 @@
 // Checks of what users pass. JavaScript has no compiler that would notice a wrong name.
 
 import { inspect } from 'node:util';
-import type { Duration, Retry } from './workflow.js';
+import type { Duration, Retry } from './types.js';
 
 /** The longest delay that setTimeout takes. */
 export const DELAY_MAX = 2 ** 31 - 1;
@@ -21,7 +21,10 @@ const CENTURY = 36_500 * 86_400_000;
 export function toMilliseconds(duration: Duration, what: string): number {
   const ms = typeof duration === 'string' ? parseDuration(duration.trim().toLowerCase()) : duration;
   if (typeof ms !== 'number' || Number.isNaN(ms)) {
-    throw new TypeError(`${what} must be milliseconds, or text such as "30s" or "2 hours", but is ${inspect(duration)}`);
+    throw new TypeError(
+      `${what} must be milliseconds, or text such as "30s" or "2 hours", ` +
+        `but is ${inspect(duration)}`,
+    );
   }
   return Math.min(Math.max(Math.ceil(ms), 1), CENTURY);
 }
@@ -30,42 +33,92 @@ function parseDuration(text: string): number {
   if (/^\d+$/.test(text)) return Number(text);
   if (text === '' || text.replace(PART, '') !== '') return NaN;
   const unit = (name = ''): number => UNITS.find(([names]) => names.test(name))?.[1] ?? NaN;
-  return [...text.matchAll(PART)].reduce((sum, [, count, name]) => sum + Number(count) * unit(name), 0);
+  return [...text.matchAll(PART)].reduce(
+    (sum, [, count, name]) => sum + Number(count) * unit(name),
+    0,
+  );
 }
 
-export function optionalMilliseconds(duration: Duration | undefined, what: string): number | undefined {
+export function optionalMilliseconds(
+  duration: Duration | undefined,
+  what: string,
+): number | undefined {
   return duration === undefined ? undefined : toMilliseconds(duration, what);
+}
+
+export function toTaskTimeout(duration: Duration | undefined): number | undefined {
+  const ms = optionalMilliseconds(duration, 'taskTimeout');
+  if (ms && ms < 1000) throw new TypeError(`taskTimeout must be a second or more, but is ${ms} ms`);
+  return ms;
 }
 
 export function checkOptions(options: unknown, names: readonly string[], what: string): void {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    throw new TypeError(`${what} takes an object with the options ${names.join(', ')}, but got ${inspect(options)}`);
+    throw new TypeError(
+      `${what} takes an object with the options ${names.join(', ')}, but got ${inspect(options)}`,
+    );
   }
   const unknown = Object.keys(options).find((name) => !names.includes(name));
-  if (unknown !== undefined) throw new TypeError(`${what} has no option "${unknown}"; it has ${names.join(', ')}`);
+  if (unknown !== undefined) {
+    throw new TypeError(`${what} has no option "${unknown}"; it has ${names.join(', ')}`);
+  }
 }
 
 export function checkName(name: unknown, what: string): asserts name is string {
-  if (typeof name !== 'string' || name === '') throw new TypeError(`${what} must be a text that is not empty, but is ${inspect(name)}`);
+  if (typeof name !== 'string' || name === '') {
+    throw new TypeError(`${what} must be a text that is not empty, but is ${inspect(name)}`);
+  }
 }
 
 export function checkCount(count: number, what: string): void {
-  if (!(count >= 1 && (Number.isInteger(count) || count === Infinity))) throw new TypeError(`${what} must be a whole number from 1 on, but is ${inspect(count)}`);
+  if (!(count >= 1 && (Number.isInteger(count) || count === Infinity))) {
+    throw new TypeError(`${what} must be a whole number from 1 on, but is ${inspect(count)}`);
+  }
 }
 
-export type RetryPolicy = Record<keyof Retry, number>;
+export type RetryPolicy = Record<Exclude<keyof Retry, 'if'>, number> & Pick<Retry, 'if'>;
 
 export function toRetryPolicy(retry: Retry = {}): RetryPolicy {
-  checkOptions(retry, ['attempts', 'initialDelay', 'factor', 'maxDelay'], 'retry');
+  checkOptions(retry, ['attempts', 'initialDelay', 'factor', 'maxDelay', 'if'], 'retry');
+  if (retry.if !== undefined && typeof retry.if !== 'function') {
+    throw new TypeError(`retry.if must be a function of the error, but is ${inspect(retry.if)}`);
+  }
   const { attempts = 10, factor = 2 } = retry;
   checkCount(attempts, 'retry.attempts');
-  if (!(Number.isFinite(factor) && factor >= 1)) throw new TypeError(`retry.factor must be a number from 1 on, but is ${inspect(factor)}`);
+  if (!(Number.isFinite(factor) && factor >= 1)) {
+    throw new TypeError(`retry.factor must be a number from 1 on, but is ${inspect(factor)}`);
+  }
   const initialDelay = toMilliseconds(retry.initialDelay ?? 1000, 'retry.initialDelay');
-  const maxDelay = toMilliseconds(retry.maxDelay ?? Math.max(initialDelay, 300_000), 'retry.maxDelay');
-  return { attempts, initialDelay: Math.min(initialDelay, maxDelay), factor, maxDelay };
+  const maxDelay = toMilliseconds(
+    retry.maxDelay ?? Math.max(initialDelay, 300_000),
+    'retry.maxDelay',
+  );
+  return {
+    attempts,
+    initialDelay: Math.min(initialDelay, maxDelay),
+    factor,
+    maxDelay,
+    if: retry.if,
+  };
+}
+
+export function toActivityRetryPolicy(retry?: Retry): RetryPolicy {
+  const policy = toRetryPolicy(retry);
+  if (policy.if) {
+    throw new TypeError(
+      'an activity cannot have retry.if, because the server retries it; ' +
+        'throw a NonRetryableError in the activity, or use a step',
+    );
+  }
+  return policy;
 }
 
 /** The pause after a failed attempt, unless it was the last one. */
-export function retryDelay({ attempts, initialDelay, factor, maxDelay }: RetryPolicy, attempt: number): number | undefined {
-  return attempt < attempts ? Math.ceil(Math.min(initialDelay * factor ** (attempt - 1), maxDelay)) : undefined;
+export function retryDelay(
+  { attempts, initialDelay, factor, maxDelay }: RetryPolicy,
+  attempt: number,
+): number | undefined {
+  return attempt < attempts
+    ? Math.ceil(Math.min(initialDelay * factor ** (attempt - 1), maxDelay))
+    : undefined;
 }

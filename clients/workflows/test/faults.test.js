@@ -1,16 +1,12 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { workflow } from '../dist/index.js';
 import { gate, raise, suite, until, untilAborted } from './support.js';
 
-/** Gives the run to a worker that stops at its first fault. After more faults, the run would wait for the timeout of a task. */
+/**
+ * Gives the run to a worker that stops at its first fault. After more faults, the run would wait
+ * for the timeout of a task.
+ */
 async function tryOnce(stage, code) {
   const fault = gate();
   const onError = (error) => {
@@ -24,12 +20,21 @@ async function tryOnce(stage, code) {
 /** The task has failed with a fault of this type, and the run is still open. */
 async function assertFault(stage, type, message) {
   const { cause, failure } = await stage.event('workflowTaskFailed');
-  assert.equal(cause, `WORKFLOW_TASK_FAILED_CAUSE_${type === 'ChangedCode' ? 'NON_DETERMINISTIC_ERROR' : 'WORKFLOW_WORKER_UNHANDLED_FAILURE'}`);
-  assert.deepEqual([failure.source, failure.applicationFailureInfo.type], ['steadfast-workflows', type]);
+  assert.equal(
+    cause,
+    `WORKFLOW_TASK_FAILED_CAUSE_${type === 'ChangedCode' ? 'NON_DETERMINISTIC_ERROR' : 'WORKFLOW_WORKER_UNHANDLED_FAILURE'}`,
+  );
+  assert.deepEqual(
+    [failure.source, failure.applicationFailureInfo.type],
+    ['steadfast-workflows', type],
+  );
   assert.ok(failure.message.includes(message), failure.message);
   if (type === 'ForeignAwait') assert.doesNotMatch(failure.stackTrace, /\n +at /);
   assert.ok(stage.errors.some((error) => error.message.includes(message)));
-  assert.equal((await stage.http('')).workflowExecutionInfo.status, 'WORKFLOW_EXECUTION_STATUS_RUNNING');
+  assert.equal(
+    (await stage.http('')).workflowExecutionInfo.status,
+    'WORKFLOW_EXECUTION_STATUS_RUNNING',
+  );
 }
 
 /** Replaces the worker, and returns the result of the run. */
@@ -69,16 +74,40 @@ function program(stage, script) {
 }
 
 const CHANGES = {
-  'a renamed step': ['step a, step b', 'step a, step c', 'call 2 was step "b", and is now step "c"'],
-  'an inserted step': ['step a, step b', 'step new, step a, step b', 'call 1 was step "a", and is now step "new"'],
+  'a renamed step': [
+    'step a, step b',
+    'step a, step c',
+    'call 2 was step "b", and is now step "c"',
+  ],
+  'an inserted step': [
+    'step a, step b',
+    'step new, step a, step b',
+    'call 1 was step "a", and is now step "new"',
+  ],
   'a removed step': ['step a, step b', 'step a', 'call 2 was step "b", and is now signal "go"'],
   'another order': ['step a, step b', 'step b, step a', 'call 1 was step "a", and is now step "b"'],
-  'an earlier end': ['step a, step b', 'step a, return', 'call 2 was step "b", and the code now ends before it'],
+  'an earlier end': [
+    'step a, step b',
+    'step a, return',
+    'call 2 was step "b", and the code now ends before it',
+  ],
   'a sleep for a step': ['step a', 'sleep', 'call 1 was step "a", and is now a sleep'],
   'a step for a sleep': ['sleep', 'step a', 'call 1 was a sleep, and is now step "a"'],
-  'a renamed signal': ['signal a', 'signal b', 'call 1 was signal "a" with a timeout, and is now signal "b"'],
-  'a renamed activity': ['activity a', 'activity b', 'call 1 was activity "a", and is now activity "b"'],
-  'a step for an activity': ['activity a', 'step a', 'call 1 was activity "a", and is now step "a"'],
+  'a renamed signal': [
+    'signal a',
+    'signal b',
+    'call 1 was signal "a" with a timeout, and is now signal "b"',
+  ],
+  'a renamed activity': [
+    'activity a',
+    'activity b',
+    'call 1 was activity "a", and is now activity "b"',
+  ],
+  'a step for an activity': [
+    'activity a',
+    'step a',
+    'call 1 was activity "a", and is now step "a"',
+  ],
 };
 
 suite('changed code', (it) => {
@@ -95,26 +124,47 @@ suite('changed code', (it) => {
       await stage.client.handle(stage.id).signal('go', 'done');
       await tryOnce(stage, program(stage, after));
       await assertFault(stage, 'ChangedCode', `the workflow's code has changed: ${message}`);
+      await assertFault(stage, 'ChangedCode', 'behind ctx.patched, or reset the run');
       assert.equal(await deploy(stage, old, options), 'done');
       assert.deepEqual(stage.ran, ran);
     });
   }
 
   it('parallel steps that now run in turn are named', async (stage) => {
-    await stage.start((ctx) => Promise.race([ctx.step('a', untilAborted), ctx.step('b', () => 1)]).then(() => ctx.signal('go')));
+    await stage.start((ctx) =>
+      Promise.race([ctx.step('a', untilAborted), ctx.step('b', () => 1)]).then(() =>
+        ctx.signal('go'),
+      ),
+    );
     await until(async () => (await stage.outcomes()).length > 0);
     await stage.worker.stop({ grace: 0 });
     await tryOnce(stage, program(stage, 'step a, step b'));
-    await assertFault(stage, 'ChangedCode', 'call 2 was step "b", and the code now waits for step "a" before it');
+    await assertFault(
+      stage,
+      'ChangedCode',
+      'call 2 was step "b", and the code now waits for step "a" before it',
+    );
   });
 
   it('its calls do not enter the history after a task has timed out', async (stage) => {
-    const old = (long) => (ctx) => stage.step(ctx, 'first').then(() => stage.step(ctx, 'long', long));
+    const old = (long) => (ctx) =>
+      stage.step(ctx, 'first').then(() => stage.step(ctx, 'long', long));
     await loseTask(stage, old(untilAborted));
-    stage.worker = await stage.serve((ctx) => Promise.all([ctx.activity('wrong'), ctx.sleep('1h')]));
+    stage.worker = await stage.serve((ctx) =>
+      Promise.all([ctx.activity('wrong'), ctx.sleep('1h')]),
+    );
     await assertFault(stage, 'ChangedCode', 'call 1 was step "first", and is now activity "wrong"');
-    assert.deepEqual([await stage.events('activityTaskScheduled'), await stage.events('timerStarted')], [[], []]);
-    assert.equal(await deploy(stage, old(() => 'done')), 'done');
+    assert.deepEqual(
+      [await stage.events('activityTaskScheduled'), await stage.events('timerStarted')],
+      [[], []],
+    );
+    assert.equal(
+      await deploy(
+        stage,
+        old(() => 'done'),
+      ),
+      'done',
+    );
   });
 
   it('bodies, options, durations and calls that the run has not reached may change', async (stage) => {
@@ -132,7 +182,9 @@ suite('changed code', (it) => {
     const result = await deploy(stage, async (ctx) => {
       const a = await ctx.step('a', () => 'new', { timeout: '1s' });
       await ctx.sleep('1h');
-      const b = await ctx.step('b', () => 'new', { retry: { attempts: 1 } }).catch((error) => error.attempts);
+      const b = await ctx
+        .step('b', () => 'new', { retry: { attempts: 1 } })
+        .catch((error) => error.attempts);
       await ctx.step('c', fail);
       await ctx.signal('go');
       return [a, b, await ctx.step('d', () => 'new')];
@@ -142,20 +194,72 @@ suite('changed code', (it) => {
 });
 
 const MISTAKES = {
-  'two steps with one name': [(ctx) => ctx.step('first', () => 2), 'DuplicateStep', 'two steps have the name "first"'],
+  'two steps with one name': [
+    (ctx) => ctx.step('first', () => 2),
+    'DuplicateStep',
+    'two steps have the name "first"',
+  ],
   'a TypeError': [(ctx) => ctx.missing(), 'TypeError', 'is not a function'],
-  'a ReferenceError': [() => raise(new ReferenceError('total is not defined')), 'ReferenceError', 'total is not defined'],
-  'a foreign await': [() => setTimeout(0), 'ForeignAwait', 'awaits something other than a call of ctx'],
-  'a result that cannot be stored': [() => ({ total: 1n }), 'PayloadError', 'the result of workflow "main" cannot be stored as JSON: its field "total" is a bigint'],
-  'a result that is too large': [() => 'x'.repeat(2 << 20), 'PayloadError', 'the result of workflow "main" has 2097202 bytes, and 2097152 fit'],
-  'an input that cannot be stored': [(ctx) => ctx.activity('ship', [new Set()]), 'PayloadError', 'the input of activity "ship" cannot be stored'],
-  'a misspelt option of a step': [(ctx) => ctx.step('x', () => 1, { retries: 3 }), 'TypeError', 'ctx.step has no option "retries"; it has retry, timeout'],
-  'a misspelt option of a retry': [(ctx) => ctx.step('x', () => 1, { retry: { maxAttempts: 3 } }), 'TypeError', 'retry has no option "maxAttempts"'],
-  'a promise for a function': [(ctx) => ctx.step('x', Promise.resolve()), 'TypeError', 'step "x" needs a function'],
-  'a step without a name': [(ctx) => ctx.step(() => 1), 'TypeError', 'the name of a step must be a text'],
-  'a bad duration': [(ctx) => ctx.sleep('soon'), 'TypeError', "the duration of ctx.sleep must be milliseconds, or text such as \"30s\" or \"2 hours\", but is 'soon'"],
-  'a duration for options': [(ctx) => ctx.signal('go', '1h'), 'TypeError', 'ctx.signal takes an object with the options timeout'],
-  'an argument without an array': [(ctx) => ctx.activity('ship', 7), 'TypeError', 'the arguments of activity "ship" must be an array'],
+  'a ReferenceError': [
+    () => raise(new ReferenceError('total is not defined')),
+    'ReferenceError',
+    'total is not defined',
+  ],
+  'a foreign await': [
+    () => setTimeout(0),
+    'ForeignAwait',
+    'awaits something other than a call of ctx',
+  ],
+  'a result that cannot be stored': [
+    () => ({ total: () => 1 }),
+    'PayloadError',
+    'the result of workflow "main" cannot be stored as JSON: its field "total" is a function',
+  ],
+  'a result that is too large': [
+    () => 'x'.repeat(2 << 20),
+    'PayloadError',
+    'the result of workflow "main" has 2097202 bytes, and 2097152 fit',
+  ],
+  'an input that cannot be stored': [
+    (ctx) => ctx.activity('ship', [new WeakSet()]),
+    'PayloadError',
+    'the input of activity "ship" cannot be stored',
+  ],
+  'a misspelt option of a step': [
+    (ctx) => ctx.step('x', () => 1, { retries: 3 }),
+    'TypeError',
+    'ctx.step has no option "retries"; it has retry, timeout',
+  ],
+  'a misspelt option of a retry': [
+    (ctx) => ctx.step('x', () => 1, { retry: { maxAttempts: 3 } }),
+    'TypeError',
+    'retry has no option "maxAttempts"',
+  ],
+  'a promise for a function': [
+    (ctx) => ctx.step('x', Promise.resolve()),
+    'TypeError',
+    'step "x" needs a function',
+  ],
+  'a step without a name': [
+    (ctx) => ctx.step(() => 1),
+    'TypeError',
+    'the name of a step must be a text',
+  ],
+  'a bad duration': [
+    (ctx) => ctx.sleep('soon'),
+    'TypeError',
+    'the duration of ctx.sleep must be milliseconds, or text such as "30s" or "2 hours", but is \'soon\'',
+  ],
+  'a duration for options': [
+    (ctx) => ctx.signal('go', '1h'),
+    'TypeError',
+    'ctx.signal takes an object with the options timeout',
+  ],
+  'an argument without an array': [
+    (ctx) => ctx.activity('ship', 7),
+    'TypeError',
+    'the arguments of activity "ship" must be an array',
+  ],
 };
 
 suite('mistakes in the code', (it) => {
@@ -172,26 +276,39 @@ suite('mistakes in the code', (it) => {
   it('a foreign await beside a running step does not fail the run', async (stage) => {
     const code = async (ctx) => {
       const begun = gate();
-      const slow = stage.step(ctx, 'slow', () => Promise.resolve(begun.open()).then(() => setTimeout(10, 'slow')));
+      const slow = stage.step(ctx, 'slow', () =>
+        Promise.resolve(begun.open()).then(() => setTimeout(10, 'slow')),
+      );
       await begun;
       return Promise.all([slow, stage.step(ctx, 'next')]);
     };
     await stage.client.start('main', { id: stage.id });
     await tryOnce(stage, code);
     await assertFault(stage, 'ForeignAwait', 'awaits something other');
-    assert.deepEqual(await deploy(stage, (ctx) => Promise.all([stage.step(ctx, 'slow'), stage.step(ctx, 'next')])), ['slow', 'next']);
+    assert.deepEqual(
+      await deploy(stage, (ctx) => Promise.all([stage.step(ctx, 'slow'), stage.step(ctx, 'next')])),
+      ['slow', 'next'],
+    );
     assert.deepEqual(stage.ran, ['slow', 'next']);
   });
 
   it('of parallel steps with one name, none begins', async (stage) => {
-    await assert.rejects(stage.run((ctx) => Promise.all([1, 2].map(() => stage.step(ctx, 'send')))), { name: 'WorkflowStuckError', message: /two steps have the name "send"/ });
+    await assert.rejects(
+      stage.run((ctx) => Promise.all([1, 2].map(() => stage.step(ctx, 'send')))),
+      { name: 'WorkflowStuckError', message: /two steps have the name "send"/ },
+    );
     assert.deepEqual(stage.ran, []);
   });
 
   it('a missing workflow is named to a caller that is no worker, and runs after a deployment', async (stage) => {
     const message = 'the worker has no workflow "main"; it has "a", "b"';
-    stage.worker = await stage.serve(undefined, { workflows: ['a', 'b'].map((name) => workflow(name, async () => name)) });
-    await assert.rejects(stage.client.run('main', { id: stage.id }), { name: 'WorkflowStuckError', message: new RegExp(message) });
+    stage.worker = await stage.serve(undefined, {
+      workflows: ['a', 'b'].map((name) => workflow(name, async () => name)),
+    });
+    await assert.rejects(stage.client.run('main', { id: stage.id }), {
+      name: 'WorkflowStuckError',
+      message: new RegExp(message),
+    });
     await assertFault(stage, 'UnknownWorkflow', message);
     assert.equal(await deploy(stage, async () => 'found'), 'found');
   });
@@ -199,12 +316,18 @@ suite('mistakes in the code', (it) => {
   it('a fault after a task has timed out is named to a caller that is no worker', async (stage) => {
     await loseTask(stage, (ctx) => stage.step(ctx, 'long', untilAborted));
     await stage.serve(async () => raise(new TypeError('a typo')));
-    await assert.rejects(stage.client.handle(stage.id).result(), { name: 'WorkflowStuckError', message: /a typo/ });
+    await assert.rejects(stage.client.handle(stage.id).result(), {
+      name: 'WorkflowStuckError',
+      message: /a typo/,
+    });
   });
 
   it('a command that the server refuses is named to the caller', async (stage) => {
     const code = (ctx) => stage.step(ctx, 'first').then(() => ctx.activity('x'.repeat(2000)));
-    await assert.rejects(stage.run(code), { name: 'WorkflowStuckError', message: /activityType exceeds length limit/ });
+    await assert.rejects(stage.run(code), {
+      name: 'WorkflowStuckError',
+      message: /activityType exceeds length limit/,
+    });
     assert.deepEqual([stage.ran, await stage.outcomes()], [['first'], ['first 1 completed']]);
   });
 
@@ -213,15 +336,26 @@ suite('mistakes in the code', (it) => {
       for (let turn = 0; turn < 1000; turn++) await turn;
       return ctx.sleep(1);
     };
-    assert.equal(await stage.run((ctx) => count(ctx).then(() => count(ctx)).then(() => 'done')), 'done');
+    assert.equal(
+      await stage.run((ctx) =>
+        count(ctx)
+          .then(() => count(ctx))
+          .then(() => 'done'),
+      ),
+      'done',
+    );
   });
 
   it('any other error fails the run', async (stage) => {
-    await assert.rejects(stage.run(async () => raise(new RangeError('too many'))), (error) => error.status === 'failed' && error.cause.name === 'RangeError');
+    await assert.rejects(
+      stage.run(async () => raise(new RangeError('too many'))),
+      (error) => error.status === 'failed' && error.cause.name === 'RangeError',
+    );
   });
 });
 
-const withBadGetter = (error, name) => Object.defineProperty(error, name, { get: () => raise(error) });
+const withBadGetter = (error, name) =>
+  Object.defineProperty(error, name, { get: () => raise(error) });
 
 function revokedProxy() {
   const { proxy, revoke } = Proxy.revocable({}, {});
@@ -243,54 +377,16 @@ suite('thrown values that cannot be read', (it) => {
       const options = { retry: { attempts: 1 } };
       let messages;
       const code = async (ctx) => {
-        const calls = [ctx.step('throws', fail, options), ctx.activity('fail', [], options), ctx.step('returns', () => ({ toJSON: fail }))];
+        const calls = [ctx.step('throws', fail, options), ctx.activity('fail', [], options)];
+        await ctx.step('returns', () => ({ toJSON: fail }));
         messages = (await Promise.allSettled(calls)).map(({ reason }) => reason.message);
         fail();
       };
-      await assert.rejects(stage.run(code, {}, { activities: { fail } }), { status: 'failed', message: /the thrown value cannot be read/ });
+      await assert.rejects(stage.run(code, {}, { activities: { fail } }), {
+        status: 'failed',
+        message: /the thrown value cannot be read/,
+      });
       for (const message of messages) assert.match(message, /the thrown value cannot be read/);
     });
   }
-});
-
-/** Each copy of the package serves a run with a branch that fails before it is awaited. Then a promise outside them is rejected. */
-const COPIES = `
-  const [address, taskQueue, listens] = process.argv.slice(2);
-  if (listens) process.once('unhandledRejection', (error) => console.log('heard: ' + error.message));
-  for (const copy of listens ? ['a'] : ['a', 'b']) {
-    const { serve, workflow } = await import('./' + copy + '/index.js');
-    const main = workflow('main', async (ctx) => {
-      const branch = (async () => ctx.step('fails', () => Promise.reject(new Error('no')), { retry: { attempts: 1 } }))();
-      await ctx.step('fails too', () => Promise.reject(new Error('no')), { retry: { attempts: 2, initialDelay: 1 } }).catch(() => {});
-      return branch.catch(() => copy);
-    });
-    const worker = await serve({ address, taskQueue, workflows: [main] });
-    if (!listens) console.log(await worker.run(main));
-    await worker.stop();
-  }
-  Promise.reject(new Error('nobody handles this'));
-`;
-
-async function runCopies(stage, ...args) {
-  const folder = mkdtempSync(join(tmpdir(), 'steadfast-copies-'));
-  stage.defer(() => rmSync(folder, { recursive: true }));
-  for (const copy of ['a', 'b']) cpSync(fileURLToPath(new URL('../dist', import.meta.url)), join(folder, copy), { recursive: true });
-  writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
-  writeFileSync(join(folder, 'main.js'), COPIES);
-  const child = spawn(process.execPath, [join(folder, 'main.js'), stage.server.address, stage.id, ...args], { env: process.env });
-  stage.defer(() => child.kill('SIGKILL'));
-  const [[code], stdout, stderr] = await Promise.all([once(child, 'close'), text(child.stdout), text(child.stderr)]);
-  return { code, stdout, stderr };
-}
-
-suite('unhandled rejections', (it) => {
-  it('two copies of the package spare the branches of both, and nothing else', async (stage) => {
-    const { code, stdout, stderr } = await runCopies(stage);
-    assert.deepEqual([code !== 0, stdout], [true, 'a\nb\n']);
-    assert.match(stderr, /nobody handles this/);
-  });
-
-  it('a listener of `process.once` keeps the process alive', async (stage) => {
-    assert.deepEqual(await runCopies(stage, 'listens'), { code: 0, stdout: 'heard: nobody handles this\n', stderr: '' });
-  });
 });

@@ -13,29 +13,48 @@ import { Stage, gate } from './stage.js';
 
 const messages = proto.temporal.api.workflowservice.v1;
 const FOLDER = new URL('recorded/', import.meta.url);
-const NAMES = readdirSync(FOLDER).filter((file) => file.endsWith('.json')).map((file) => file.replace('.json', ''));
+const NAMES = readdirSync(FOLDER)
+  .filter((file) => file.endsWith('.json'))
+  .map((file) => file.replace('.json', ''));
 
-const read = (name) => historyFromJSON(JSON.parse(readFileSync(new URL(`${name}.json`, FOLDER), 'utf8'))).events;
+const read = (name) =>
+  historyFromJSON(JSON.parse(readFileSync(new URL(`${name}.json`, FOLDER), 'utf8'))).events;
 
 function respond(stream, message = Buffer.alloc(0)) {
   const header = Buffer.alloc(5);
   header.writeUInt32BE(message.length, 1);
   stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true });
-  stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' })).end(Buffer.concat([header, message]));
+  stream
+    .on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }))
+    .end(Buffer.concat([header, message]));
 }
 
 /** Gives a worker one task that follows these events, in place of a server. Returns its answer, and the steps that it has run. */
 async function replay(name, recorded) {
-  const ownEvents = [{ workflowTaskScheduledEventAttributes: { taskQueue: { name } } }, { workflowTaskStartedEventAttributes: {} }];
-  const events = [...recorded, ...ownEvents.map((event, index) => ({ ...event, eventId: recorded.length + index + 1 }))];
-  const task = { taskToken: Buffer.from('token'), workflowExecution: { workflowId: name, runId: 'run' }, startedEventId: events.length, history: { events } };
+  const ownEvents = [
+    { workflowTaskScheduledEventAttributes: { taskQueue: { name } } },
+    { workflowTaskStartedEventAttributes: {} },
+  ];
+  const events = [
+    ...recorded,
+    ...ownEvents.map((event, index) => ({ ...event, eventId: recorded.length + index + 1 })),
+  ];
+  const task = {
+    taskToken: Buffer.from('token'),
+    workflowExecution: { workflowId: name, runId: 'run' },
+    startedEventId: events.length,
+    history: { events },
+  };
   const tasks = [messages.PollWorkflowTaskQueueResponse.encode(task).finish()];
   const answer = gate();
   const server = http2.createServer().on('stream', async (stream, headers) => {
     const rpc = headers[':path'].split('/').at(-1);
-    const request = await buffer(stream.on('error', () => {}).iterator({ destroyOnReturn: false })).catch(() => undefined);
+    const request = await buffer(
+      stream.on('error', () => {}).iterator({ destroyOnReturn: false }),
+    ).catch(() => undefined);
     if (!request) return;
-    if (rpc.startsWith('Respond')) answer.open(messages[`${rpc}Request`].decode(request.subarray(5)));
+    if (rpc.startsWith('Respond'))
+      answer.open(messages[`${rpc}Request`].decode(request.subarray(5)));
     respond(stream, rpc === 'PollWorkflowTaskQueue' ? tasks.pop() : undefined);
   });
   const stage = new Stage({ address: await listen(server) });
@@ -48,8 +67,14 @@ async function replay(name, recorded) {
 
 /** How a command or an event ends a run. */
 function ending(close) {
-  const [key, { result, failure }] = Object.entries(close).find(([name]) => name.endsWith('Attributes'));
-  return [/complete|fail|cancel/i.exec(key)[0].toLowerCase(), result && Buffer.from(result.payloads[0].data).toString(), failure?.message];
+  const [key, { result, failure }] = Object.entries(close).find(([name]) =>
+    name.endsWith('Attributes'),
+  );
+  return [
+    /complete|fail|cancel/i.exec(key)[0].toLowerCase(),
+    result && Buffer.from(result.payloads[0].data).toString(),
+    failure?.message,
+  ];
 }
 
 describe('recorded histories', () => {
@@ -61,24 +86,40 @@ describe('recorded histories', () => {
       const close = events.pop();
       const { failure, commands, ran } = await replay(name, events);
       assert.equal(failure?.message, undefined);
-      assert.deepEqual([commands.map(ending), ran], [[ending(close)], []]);
+      // A later version may have more warnings.
+      const others = commands.filter((it) => !it.recordMarkerCommandAttributes?.details.warning);
+      assert.deepEqual([others.map(ending), ran], [[ending(close)], []]);
     });
   }
 
   it('they have every state of a marker', () => {
-    const markers = NAMES.flatMap(read).flatMap((event) => event.markerRecordedEventAttributes ?? []);
-    const states = new Set(markers.map(({ details }) => JSON.parse(Buffer.from(details.step.payloads[0].data)).state));
+    const markers = NAMES.flatMap(read).flatMap(
+      (event) => event.markerRecordedEventAttributes ?? [],
+    );
+    const states = new Set(
+      markers
+        .filter(({ details }) => details.step)
+        .map(({ details }) => JSON.parse(Buffer.from(details.step.payloads[0].data)).state),
+    );
     assert.deepEqual([...states].sort(), ['cancelled', 'completed', 'failed', 'running']);
   });
 
   const strangers = {
-    'a newer version': [(marker) => (marker.details.step.payloads[0].data = Buffer.from('{"version":2}')), /marker of version 2; upgrade/],
-    'another SDK': [(marker) => (marker.markerName = 'core_local_activity'), /another SDK has begun this run/],
+    'a newer version': [
+      (marker) => (marker.details.step.payloads[0].data = Buffer.from('{"version":2}')),
+      /marker of version 2; upgrade/,
+    ],
+    'another SDK': [
+      (marker) => (marker.markerName = 'core_local_activity'),
+      /another SDK has begun this run/,
+    ],
   };
   for (const [title, [change, message]] of Object.entries(strangers)) {
     it(`a marker of ${title} fails the task`, async () => {
       const events = read('values').slice(0, -1);
-      change(events.find((event) => event.markerRecordedEventAttributes).markerRecordedEventAttributes);
+      change(
+        events.find((event) => event.markerRecordedEventAttributes).markerRecordedEventAttributes,
+      );
       const { failure, ran } = await replay('values', events);
       assert.match(failure.message, message);
       assert.deepEqual(ran, []);

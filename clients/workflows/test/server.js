@@ -5,11 +5,15 @@ import net from 'node:net';
 import { startServer as startWithFlags } from '../../../tests/shared/node/index.js';
 
 // The settings of a developer's own server and clients do not apply to the tests.
-for (const name of Object.keys(process.env)) if (/^(STEADFAST|TEMPORAL)_(?!BINARY$)/.test(name)) delete process.env[name];
+for (const name of Object.keys(process.env))
+  if (/^(STEADFAST|TEMPORAL)_(?!BINARY$)/.test(name)) delete process.env[name];
 
 /** Starts a server with these dynamic settings. */
 export function startServer(settings = {}) {
-  const flags = Object.entries(settings).flatMap(([key, value]) => ['--dynamic-config-value', `${key}=${JSON.stringify(value)}`]);
+  const flags = Object.entries(settings).flatMap(([key, value]) => [
+    '--dynamic-config-value',
+    `${key}=${JSON.stringify(value)}`,
+  ]);
   return startWithFlags(['--headless', '--log-level', 'error', ...flags]);
 }
 
@@ -18,7 +22,10 @@ export async function listen(server) {
   return `127.0.0.1:${server.address().port}`;
 }
 
-/** An address at which nothing listens. A connection keeps its port, so that the system gives it to no other test's server. */
+/**
+ * An address at which nothing listens. A connection keeps its port, so that the system gives it to
+ * no other test's server.
+ */
 export async function vacantAddress() {
   const server = net.createServer();
   const address = await listen(server);
@@ -37,10 +44,18 @@ export async function startProxy(target) {
     proxy.connections++;
     const upstream = net.connect(Number(target.split(':')[1]), '127.0.0.1');
     client.on('data', (chunk) => upstream.write(chunk));
-    upstream.on('data', (chunk) => (held ? held.push(() => client.write(chunk)) : client.write(chunk)));
-    for (const [socket, other] of [[client, upstream], [upstream, client]]) {
+    upstream.on('data', (chunk) =>
+      held ? held.push(() => client.write(chunk)) : client.write(chunk),
+    );
+    for (const [socket, other] of [
+      [client, upstream],
+      [upstream, client],
+    ]) {
       sockets.add(socket);
-      socket.setNoDelay().on('error', () => {}).on('close', () => other.end());
+      socket
+        .setNoDelay()
+        .on('error', () => {})
+        .on('close', () => other.end());
     }
   });
   const proxy = {

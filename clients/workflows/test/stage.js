@@ -18,7 +18,9 @@ export function gate() {
 
 /** The body of a step that runs until it is aborted. */
 export function untilAborted({ signal }) {
-  return new Promise((resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+  return new Promise((resolve, reject) =>
+    signal.addEventListener('abort', () => reject(signal.reason)),
+  );
 }
 
 export function raise(error) {
@@ -37,7 +39,11 @@ export class Stage {
   constructor(server, scale = 1) {
     this.server = server;
     this.scale = scale;
-    this.options = { address: server.address, taskQueue: this.id, onError: (error) => this.errors.push(error) };
+    this.options = {
+      address: server.address,
+      taskQueue: this.id,
+      onError: (error) => this.errors.push(error),
+    };
     this.client = this.connect();
   }
 
@@ -49,7 +55,11 @@ export class Stage {
 
   /** Serves the function as the workflow "main". */
   async serve(code, options) {
-    const worker = await serve({ ...this.options, workflows: code ? [workflow('main', code)] : [], ...options });
+    const worker = await serve({
+      ...this.options,
+      workflows: code ? [workflow('main', code)] : [],
+      ...options,
+    });
     this.defer(() => worker.stop({ grace: 0 }));
     return worker;
   }
@@ -85,8 +95,15 @@ export class Stage {
 
   /** Calls the HTTP API about the run. With a body, it is a POST. */
   async http(path, body) {
-    const request = body && { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
-    const response = await fetch(`${this.server.url}/api/v1/namespaces/default/workflows/${this.id}${path}`, request);
+    const request = body && {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(body),
+    };
+    const response = await fetch(
+      `${this.server.url}/api/v1/namespaces/default/workflows/${this.id}${path}`,
+      request,
+    );
     const answer = await response.json();
     assert.ok(response.ok, JSON.stringify(answer));
     return answer;
@@ -114,8 +131,20 @@ export class Stage {
   }
 
   async markers() {
+    const events = (await this.events('markerRecorded')).filter(({ details }) => details.step);
+    return events.map(({ details, failure, workflowTaskCompletedEventId }) => ({
+      ...details.step[0],
+      failure,
+      commit: workflowTaskCompletedEventId,
+    }));
+  }
+
+  /** The warnings in the history, each as "kind: message". */
+  async warnings() {
     const events = await this.events('markerRecorded');
-    return events.map(({ details, failure, workflowTaskCompletedEventId }) => ({ ...details.step[0], failure, commit: workflowTaskCompletedEventId }));
+    return events
+      .flatMap(({ details }) => details.warning ?? [])
+      .map(({ kind, message }) => `${kind}: ${message}`);
   }
 
   /** The markers, each as "name attempt state". */

@@ -22,15 +22,23 @@ export function suite(title, define, settings) {
         await stage.end();
       }
     };
-    define((name, test) => it(name, { timeout: 120_000 }, () => withTimeWindow(name, (scale) => play(test, scale))));
+    define((name, test) =>
+      it(name, { timeout: 120_000 }, () => withTimeWindow(name, (scale) => play(test, scale))));
   });
 }
 
 /** Runs a file of programs/ in the runtime of the test, on the stage's server and task queue. */
 export function launch(stage, file, ...args) {
   const path = fileURLToPath(new URL(`programs/${file}`, import.meta.url));
-  const child = spawnGuarded(process.execPath, [path, stage.id, ...args], { env: { ...process.env, STEADFAST_ADDRESS: stage.server.address } });
-  const program = { child, stdout: '', stderr: '', exited: once(child, 'close').then(([code]) => code) };
+  const child = spawnGuarded(process.execPath, [path, stage.id, ...args], {
+    env: { ...process.env, STEADFAST_ADDRESS: stage.server.address },
+  });
+  const program = {
+    child,
+    stdout: '',
+    stderr: '',
+    exited: once(child, 'close').then(([code]) => code),
+  };
   child.stdout.on('data', (chunk) => (program.stdout += chunk));
   child.stderr.on('data', (chunk) => (program.stderr += chunk));
   stage.defer(() => child.kill('SIGKILL'));

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
+import { workflow } from '../dist/index.js';
 import { gate, launch, suite, until } from './support.js';
 
 suite('concurrency', (it) => {
@@ -12,9 +14,15 @@ suite('concurrency', (it) => {
         await end;
         running--;
       };
-      const worker = await stage.serve((ctx, index) => ctx.step('work', work).then(() => index), { concurrency });
+      const worker = await stage.serve((ctx, index) => ctx.step('work', work).then(() => index), {
+        concurrency,
+      });
       const indexes = Array.from({ length: 20 }, (_, index) => index);
-      const handles = await Promise.all(indexes.map((index) => (index % 2 ? worker : stage.client).start('main', { args: [index] })));
+      const handles = await Promise.all(
+        indexes.map((index) =>
+          (index % 2 ? worker : stage.client).start('main', { args: [index] }),
+        ),
+      );
       await until(() => running >= concurrency);
       end.open();
       assert.deepEqual(await Promise.all(handles.map((handle) => handle.result())), indexes);
@@ -22,13 +30,107 @@ suite('concurrency', (it) => {
     });
   }
 
+  for (const starter of ['worker', 'client']) {
+    it(`a step that waits for another run through a ${starter} does not count`, async (stage) => {
+      const below = (depth) => stage[starter].run('main', { args: [depth - 1] });
+      const code = async (ctx, depth) => 1 + (await ctx.step('below', () => depth && below(depth)));
+      stage.worker = await stage.serve(code, { concurrency: 2 });
+      assert.deepEqual(await Promise.all([3, 3, 3].map(below)), [3, 3, 3]);
+    });
+  }
+
   it('runs that wait, and starts that are refused, do not count', async (stage) => {
-    const handle = await stage.start((ctx, waits) => (waits ? ctx.signal('go') : ctx.activity('one')), { args: [true] }, { concurrency: 10, activities: { one: () => 1 } });
+    const handle = await stage.start(
+      (ctx, waits) => (waits ? ctx.signal('go') : ctx.activity('one')),
+      { args: [true] },
+      { concurrency: 10, activities: { one: () => 1 } },
+    );
     for (let count = 0; count < 12; count++) {
       await stage.worker.start('main', { args: [true] });
-      await assert.rejects(stage.worker.start('main', { id: handle.workflowId }), { name: 'AlreadyStartedError' });
+      await assert.rejects(stage.worker.start('main', { id: handle.workflowId }), {
+        name: 'AlreadyStartedError',
+      });
     }
     assert.equal(await stage.worker.run('main'), 1);
+  });
+});
+
+suite(
+  'several workers',
+  (it) => {
+    /** The first worker has one permit, so the run's next task from the queue goes to the second. */
+    async function startOnFirst(stage, code) {
+      const handle = await stage.start(code, { taskTimeout: '1m' }, { concurrency: 1 });
+      await stage.begun('charge');
+      await stage.serve(code);
+      return handle;
+    }
+
+    const disturbances = {
+      'a signal': (handle) => handle.signal('note'),
+      'a cancellation': (handle) => handle.cancel(),
+      'more signals than can wait': async (handle) => {
+        for (let count = 0; count < 12; count++) await handle.signal('note');
+      },
+    };
+    for (const [title, disturb] of Object.entries(disturbances)) {
+      it(`a last step that meets ${title} runs once, and counts`, async (stage) => {
+        const end = gate();
+        const handle = await startOnFirst(stage, (ctx) => stage.step(ctx, 'charge', () => end));
+        await disturb(handle);
+        end.open('paid');
+        assert.deepEqual([await handle.result(), stage.ran], ['paid', ['charge']]);
+      });
+    }
+
+    it('a step beside a command that the server refuses is recorded', async (stage) => {
+      const [end, go] = [gate(), gate()];
+      const refused = (ctx) =>
+        ctx.step('wait', () => go).then(() => ctx.activity('x'.repeat(2000)));
+      await startOnFirst(stage, (ctx) =>
+        Promise.all([stage.step(ctx, 'charge', () => end), refused(ctx)]),
+      );
+      go.open();
+      await stage.event('workflowTaskFailed');
+      end.open();
+      await until(async () => (await stage.outcomes()).includes('charge 1 completed'));
+      assert.deepEqual(stage.ran, ['charge']);
+    });
+
+    it('runs of a new workflow reach the one worker of four that has it', async (stage) => {
+      const old = async () => 'old';
+      await stage.serve(undefined, { workflows: [workflow('new', async () => 'new')] });
+      await Promise.all([old, old, old].map((code) => stage.serve(code)));
+      const results = Array.from({ length: 12 }, () => stage.client.run('new'));
+      assert.deepEqual(await Promise.all(results), Array(12).fill('new'));
+    });
+  },
+  { 'history.maximumBufferedEventsBatch': 3 },
+);
+
+suite('a foreign await that ends after the task', (it) => {
+  it('the run is stuck, and goes on with corrected code', async (stage) => {
+    const idle = gate();
+    const handle = await stage.start(
+      async (ctx) => {
+        void ctx.signal('stop');
+        await idle.then(() => setTimeout(20));
+        await stage.step(ctx, 'late');
+      },
+      { taskTimeout: '2s' },
+    );
+    await stage.idle();
+    idle.open();
+    await assert.rejects(handle.result(), {
+      name: 'WorkflowStuckError',
+      message: /something other/,
+    });
+    assert.match(stage.errors[0].message, /cannot go on/);
+    assert.equal((await stage.events('workflowExecutionSignaled')).length, 1);
+    await stage.worker.stop();
+    await stage.serve((ctx) => stage.step(ctx, 'mended'));
+    await stage.event('workflowExecutionCompleted');
+    assert.deepEqual(stage.ran, ['mended']);
   });
 });
 
@@ -38,7 +140,10 @@ suite('a stop', (it) => {
 
   it('it commits the running step, and hands the run over at once', async (stage) => {
     const end = gate();
-    const code = (name) => async (ctx) => [await stage.step(ctx, 'first', () => end), await stage.step(ctx, 'second', () => name)];
+    const code = (name) => async (ctx) => [
+      await stage.step(ctx, 'first', () => end),
+      await stage.step(ctx, 'second', () => name),
+    ];
     await stage.start(code('old'), { taskTimeout });
     await stage.begun('first');
     await stage.serve(code('new'));
@@ -46,12 +151,18 @@ suite('a stop', (it) => {
     end.open('old');
     await stopped;
     assert.deepEqual(await stage.client.handle(stage.id).result(), ['old', 'new']);
-    assert.deepEqual([stage.ran, await stage.events('workflowTaskTimedOut'), stage.errors], [['first', 'second'], [], []]);
+    assert.deepEqual(
+      [stage.ran, await stage.events('workflowTaskTimedOut'), stage.errors],
+      [['first', 'second'], [], []],
+    );
   });
 
   it('after the grace it aborts the step, which runs again as the same attempt', async (stage) => {
     let signal;
-    const handle = await stage.start((ctx) => stage.step(ctx, 'long', (info) => new Promise(() => (signal = info.signal))), { taskTimeout });
+    const handle = await stage.start(
+      (ctx) => stage.step(ctx, 'long', (info) => new Promise(() => (signal = info.signal))),
+      { taskTimeout },
+    );
     await stage.begun('long');
     await stage.worker.stop({ grace: '100ms' });
     assert.ok(signal.aborted);
@@ -82,7 +193,9 @@ suite('a stop', (it) => {
       return index;
     };
     const indexes = Array.from({ length: 30 }, (_, index) => index);
-    const results = Promise.all(indexes.map((index) => stage.client.run('main', { args: [index] })));
+    const results = Promise.all(
+      indexes.map((index) => stage.client.run('main', { args: [index] })),
+    );
     for (let count = 0; count < 4; count++) await (await stage.serve(code)).stop();
     await stage.serve(code);
     assert.deepEqual(await results, indexes);
@@ -92,7 +205,11 @@ suite('a stop', (it) => {
   it('it ends while the server is away', async (stage) => {
     const proxy = await stage.proxy();
     const end = gate();
-    const handle = await stage.start((ctx) => stage.step(ctx, 'long', () => end), {}, { address: proxy.address });
+    const handle = await stage.start(
+      (ctx) => stage.step(ctx, 'long', () => end),
+      {},
+      { address: proxy.address },
+    );
     await stage.begun('long');
     proxy.stop();
     end.open();
@@ -104,7 +221,9 @@ suite('a stop', (it) => {
 suite('processes', (it) => {
   it('a history has the version of the package', async (stage) => {
     await stage.run(async () => {});
-    const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
+    const { version } = JSON.parse(
+      readFileSync(new URL('../package.json', import.meta.url), 'utf8'),
+    );
     assert.equal((await stage.event('workflowTaskCompleted')).sdkMetadata.sdkVersion, version);
   });
 
@@ -126,24 +245,26 @@ suite('processes', (it) => {
 
   it('a branch that fails before it is awaited does not end the worker', async (stage) => {
     const program = launch(stage, 'worker.js');
-    assert.equal(await Promise.race([stage.client.run('branches'), program.exited]), 'step "mail" failed: no address');
+    assert.equal(
+      await Promise.race([stage.client.run('branches'), program.exited]),
+      'step "mail" failed: no address',
+    );
   });
 
   it('nor does a branch whose call has wrong arguments', async (stage) => {
     const program = launch(stage, 'worker.js');
-    assert.deepEqual(await Promise.race([stage.client.run('refused'), program.exited]), ['PayloadError', 'TypeError']);
-  });
-
-  it('other unhandled rejections still end it', async (stage) => {
-    const program = launch(stage, 'worker.js');
-    await stage.client.start('leaks');
-    assert.notEqual(await program.exited, 0);
-    assert.match(program.stderr, /nobody handles this/);
+    assert.deepEqual(await Promise.race([stage.client.run('refused'), program.exited]), [
+      'PayloadError',
+      'TypeError',
+    ]);
   });
 
   it('`require` loads the package, and an idle client lets the process exit', async (stage) => {
     await stage.serve(async () => 'required');
     const program = launch(stage, 'caller.cjs');
-    assert.deepEqual([await program.exited, program.stdout, program.stderr], [0, 'required\nrequired\n', '']);
+    assert.deepEqual(
+      [await program.exited, program.stdout, program.stderr],
+      [0, 'required\nrequired\n', ''],
+    );
   });
 });

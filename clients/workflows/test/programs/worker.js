@@ -19,12 +19,16 @@ async function mail(ctx) {
 }
 
 const workflows = [
-  workflow('hangs', (ctx) => Promise.all([ctx.step('hang', () => hang('step'), { timeout: '1h' }), ctx.activity('hang', ['activity'], { heartbeatTimeout: '1h' })])),
+  workflow('hangs', (ctx) =>
+    Promise.all([
+      ctx.step('hang', () => hang('step'), { timeout: '1h' }),
+      ctx.activity('hang', ['activity'], { heartbeatTimeout: '1h' }),
+    ]),
+  ),
   workflow('blocks', (ctx) => ctx.step('block', block)),
   workflow('count', (ctx) => ctx.step('count', () => blocked)),
-  workflow('leaks', (ctx) => ctx.step('leak', () => void Promise.reject(new Error('nobody handles this')))),
   workflow('refused', async (ctx) => {
-    const branches = [[new Map()], 'no array'].map(async (args) => ctx.activity('hang', args));
+    const branches = [[new WeakMap()], 'no array'].map(async (args) => ctx.activity('hang', args));
     await ctx.sleep(1);
     return (await Promise.allSettled(branches)).map(({ reason }) => reason.name);
   }),

@@ -15,11 +15,18 @@ function anonymous(key, value) {
 
 async function record(server, { code, args, play }, file) {
   const stage = new Stage(server);
-  const handle = await stage.start((ctx, ...input) => code(stage, ctx, ...input), { args }, { activities });
+  const handle = await stage.start(
+    (ctx, ...input) => code(stage, ctx, ...input),
+    { args },
+    { activities },
+  );
   await play?.(stage, handle);
   await until(async () => (await stage.http('')).workflowExecutionInfo.closeTime);
   const { history } = await stage.http('/history?noPayloadShorthand');
-  writeFileSync(file, `{"events": [\n${history.events.map((event) => JSON.stringify(event, anonymous)).join(',\n')}\n]}\n`);
+  writeFileSync(
+    file,
+    `{"events": [\n${history.events.map((event) => JSON.stringify(event, anonymous)).join(',\n')}\n]}\n`,
+  );
   await stage.end();
 }
 

@@ -28,12 +28,26 @@ export const scenes = {
     async code(stage, ctx) {
       const retry = { attempts: Infinity, initialDelay: 10 };
       return [
-        await stage.step(ctx, 'flaky', ({ attempt }) => (attempt < 3 ? raise(new Error('again')) : attempt), { retry }),
-        await errorOf(stage.step(ctx, 'broken', () => raise(new RangeError('never')), { retry: { ...retry, attempts: 2 } })),
+        await stage.step(
+          ctx,
+          'flaky',
+          ({ attempt }) => (attempt < 3 ? raise(new Error('again')) : attempt),
+          { retry },
+        ),
+        await errorOf(
+          stage.step(ctx, 'broken', () => raise(new RangeError('never')), {
+            retry: { ...retry, attempts: 2 },
+          }),
+        ),
         await errorOf(stage.step(ctx, 'refused', activities.refuse)),
         await errorOf(stage.step(ctx, 'late', untilAborted, { timeout: 10, ...once })),
         await errorOf(stage.step(ctx, 'unstorable', () => 1n)),
-        await stage.step(ctx, `long name ${'😀'.repeat(150)}`, ({ attempt }) => (attempt < 2 ? raise(new Error('again')) : attempt), { retry }),
+        await stage.step(
+          ctx,
+          `long name ${'😀'.repeat(150)}`,
+          ({ attempt }) => (attempt < 2 ? raise(new Error('again')) : attempt),
+          { retry },
+        ),
       ];
     },
   },
@@ -52,7 +66,10 @@ export const scenes = {
       };
       await Promise.all([branch('a', 'b'), branch('b'), branch('c', 'a')]);
       void stage.step(ctx, 'unawaited');
-      return [order, await Promise.race([stage.step(ctx, 'loser', untilAborted), stage.step(ctx, 'winner')])];
+      return [
+        order,
+        await Promise.race([stage.step(ctx, 'loser', untilAborted), stage.step(ctx, 'winner')]),
+      ];
     },
   },
 
@@ -68,7 +85,11 @@ export const scenes = {
       await ctx.sleep(10);
       const missed = await ctx.signal('approve', { timeout: 10 });
       await stage.step(ctx, 'ask');
-      const answers = [await ctx.signal('approve', { timeout: '1h' }), await ctx.signal('early'), await ctx.signal('early')];
+      const answers = [
+        await ctx.signal('approve', { timeout: '1h' }),
+        await ctx.signal('early'),
+        await ctx.signal('early'),
+      ];
       await stage.step(ctx, 'thank');
       return [typeof missed, answers];
     },
@@ -83,7 +104,12 @@ export const scenes = {
   },
 
   activities: {
-    code: (stage, ctx) => Promise.all([ctx.activity('add', [3, 4]), errorOf(ctx.activity('refuse')), errorOf(ctx.activity('hang', [], { timeout: 200, ...once }))]),
+    code: (stage, ctx) =>
+      Promise.all([
+        ctx.activity('add', [3, 4]),
+        errorOf(ctx.activity('refuse')),
+        errorOf(ctx.activity('hang', [], { timeout: 200, ...once })),
+      ]),
   },
 
   cancellation: {
@@ -91,7 +117,9 @@ export const scenes = {
       const outcomes = await Promise.allSettled([
         stage.step(ctx, 'aborted', untilAborted),
         stage.step(ctx, 'succeeds', (info) => untilAborted(info).catch(() => 'paid')),
-        stage.step(ctx, 'waits', () => raise(new Error('again')), { retry: { initialDelay: '1h' } }),
+        stage.step(ctx, 'waits', () => raise(new Error('again')), {
+          retry: { initialDelay: '1h' },
+        }),
         ctx.sleep('1h'),
         ctx.activity('add', [], { taskQueue: 'nobody' }),
       ]);
@@ -110,12 +138,79 @@ export const scenes = {
     play: (stage, handle) => stage.begun('pay').then(() => handle.cancel()),
   },
 
+  'cancelled-branches': {
+    async code(stage, ctx) {
+      const branch = async (name) => {
+        await stage.step(ctx, `prepare ${name}`, (info) => untilAborted(info).catch(() => name));
+        await stage.step(ctx, `charge ${name}`).finally(() => stage.step(ctx, `release ${name}`));
+      };
+      const shielded = ctx.shield(() => ctx.signal('go').then(() => stage.step(ctx, 'shielded')));
+      const child = ctx.child('main', { taskQueue: 'nobody', id: stage.id });
+      return Promise.all(
+        [branch('a'), branch('b'), shielded, child.catch(({ name }) => name)].map(errorOf),
+      );
+    },
+    async play(stage, handle) {
+      await stage.event('startChildWorkflowExecutionFailed');
+      await handle.cancel();
+      await handle.signal('go');
+    },
+  },
+
+  'raced-signals': {
+    async code(stage, ctx) {
+      const seen = [];
+      ctx.on('note', (text) => seen.push(text));
+      for (const round of [1, 2]) {
+        seen.push(
+          await Promise.race([ctx.signal('add'), ctx.signal('pay').then((sum) => ({ sum }))]),
+        );
+        await ctx.until(() => seen.includes(`round ${round}`), { timeout: '1h' });
+      }
+      return seen;
+    },
+    async play(stage, handle) {
+      await handle.signal('add', 'book');
+      await handle.signal('pay', 7);
+      await handle.signal('unread');
+      await stage.idle();
+      await handle.signal('note', 'round 1');
+      await handle.signal('note', 'round 2');
+    },
+  },
+
+  'continued-family': {
+    async code(stage, ctx, role) {
+      if (role === 'child') return 'grown';
+      if (!role) return ctx.signal('go').then(() => ctx.continueAsNew('parent'));
+      const flaky = ({ attempt }) => (attempt < 2 ? raise(new Error('again')) : attempt);
+      const retried = (name) => stage.step(ctx, name, flaky, { retry: { initialDelay: 10 } });
+      return [
+        await ctx.signal('inherited'),
+        ctx.patched('children') && (await ctx.child('main', { args: ['child'] })),
+        await Promise.all([retried('a'), retried('b')]),
+      ];
+    },
+    async play(stage, handle) {
+      await handle.signal('inherited', 'heirloom');
+      await handle.signal('go');
+      await handle.result();
+    },
+  },
+
   reset: {
-    code: async (stage, ctx) => [await stage.step(ctx, 'kept', () => stage.ran.length), await stage.step(ctx, 'repeated', () => stage.ran.length)],
+    code: async (stage, ctx) => [
+      await stage.step(ctx, 'kept', () => stage.ran.length),
+      await stage.step(ctx, 'repeated', () => stage.ran.length),
+    ],
     async play(stage, handle) {
       await handle.result();
       const workflowTaskFinishEventId = (await stage.markers()).at(-1).commit;
-      await stage.http('/reset', { workflowTaskFinishEventId, reason: 'a recording', requestId: 'reset' });
+      await stage.http('/reset', {
+        workflowTaskFinishEventId,
+        reason: 'a recording',
+        requestId: 'reset',
+      });
     },
   },
 };

@@ -1,0 +1,62 @@
+// The calls of a run, by their numbers. Of a settled call, only its label stays in memory.
+
+import { Fault } from '../../wire/failures.js';
+import type { Call } from './call.js';
+import { Continuation } from './continuation.js';
+import { Step } from './step.js';
+import { Condition } from './waits.js';
+
+export class Calls {
+  readonly open = new Map<number, Call>();
+  /** These three are among the open calls. */
+  readonly steps = new Set<Step>();
+  readonly conditions = new Set<Condition>();
+  #continuation?: Continuation;
+  readonly #labels: string[] = [];
+  readonly #stepNames = new Set<string>();
+
+  get count(): number {
+    return this.#labels.length;
+  }
+
+  get continuation(): Continuation | undefined {
+    return this.#continuation?.isCancelled ? undefined : this.#continuation;
+  }
+
+  /** Returns the call's number. */
+  add(call: Call): number {
+    const number = this.#labels.push(call.label);
+    this.open.set(number, call);
+    if (call instanceof Step) this.steps.add(call);
+    else if (call instanceof Condition) this.conditions.add(call);
+    else if (call instanceof Continuation) this.#continuation ??= call;
+    return number;
+  }
+
+  /** Returns false if the call is not open. */
+  remove(call: Call): boolean {
+    if (call instanceof Step) this.steps.delete(call);
+    else if (call instanceof Condition) this.conditions.delete(call);
+    return this.open.delete(call.number);
+  }
+
+  /** Returns a fault if another step has the name. */
+  claimName({ name }: Step): Fault | undefined {
+    const isTaken = this.#stepNames.has(name);
+    this.#stepNames.add(name);
+    if (!isTaken) return undefined;
+    const advice = 'in a loop, add the index or a key to the name';
+    return new Fault('DuplicateStep', `two steps have the name "${name}"; ${advice}`);
+  }
+
+  /** The fault for a call of the history that the code has not made. */
+  mismatch(number: number, recorded: string): Fault {
+    const waiting = [...this.open.values()].slice(0, 3).map((call) => call.label);
+    const instead = waiting.length > 0 ? `waits for ${waiting.join(' and ')}` : 'ends';
+    const label = this.#labels[number - 1];
+    const now = label ? `is now ${label}` : `the code now ${instead} before it`;
+    const message = `the workflow's code has changed: call ${number} was ${recorded}, and ${now}`;
+    const advice = 'put the change behind ctx.patched, or reset the run';
+    return new Fault('ChangedCode', `${message}; ${advice}`);
+  }
+}

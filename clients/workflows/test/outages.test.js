@@ -1,0 +1,76 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { freePort, startServer } from '../../../tests/shared/node/index.js';
+import { Stage } from './stage.js';
+import { gate, suite, until } from './support.js';
+
+const ADMIN_KEY = `steadfast_${'outagesTest0123456789'.repeat(2)}`;
+
+/** A stage on a server of its own. */
+async function ownStage(outer, ...flags) {
+  const server = await startServer(['--headless', '--log-level', 'error', ...flags]);
+  outer.defer(() => server.kill());
+  const stage = new Stage(server);
+  outer.defer(() => stage.end());
+  return stage;
+}
+
+const untilRunning = (stage) =>
+  until(async () => (await stage.states()).includes('long 1 running'));
+
+suite('a step runs once', (it) => {
+  it('if the server restarts while its worker stops', async (outer) => {
+    const folder = mkdtempSync(join(tmpdir(), 'outages-'));
+    outer.defer(() => rmSync(folder, { recursive: true }));
+    const ports = ['--port', await freePort(), '--http-port', await freePort()];
+    const stage = await ownStage(outer, '-f', join(folder, 'db'), ...ports);
+    const end = gate();
+    const code = (ctx) => stage.step(ctx, 'long', () => end);
+    await stage.start(code, { taskTimeout: '1m' });
+    await untilRunning(stage);
+    const stopped = stage.worker.stop({ grace: '2m' });
+    await stage.server.restart();
+    end.open('done');
+    await stopped;
+    await stage.serve(code);
+    const result = await stage.client.handle(stage.id).result();
+    assert.deepEqual([result, stage.ran], ['done', ['long']]);
+  });
+
+  it('if the answer to a commit is lost', async (stage) => {
+    const [proxy, end] = [await stage.proxy(), gate()];
+    const body = () => {
+      proxy.holdAnswers();
+      return end;
+    };
+    const code = (ctx) => stage.step(ctx, 'long', body);
+    const taskTimeout = 6000 * stage.scale;
+    await stage.within(taskTimeout, async () => {
+      await stage.start(code, { taskTimeout }, { address: proxy.address, concurrency: 1 });
+      await untilRunning(stage);
+      await stage.serve(code);
+      proxy.cut();
+      await until(() => proxy.connections > 1);
+    });
+    await stage.event('workflowTaskTimedOut');
+    end.open('done');
+    const result = await stage.client.handle(stage.id).result();
+    assert.deepEqual([result, stage.ran], ['done', ['long']]);
+  });
+
+  it('if its worker has no valid key for a while', async (outer) => {
+    const stage = await ownStage(outer, '--auth', '--admin-key', ADMIN_KEY);
+    let key = ADMIN_KEY;
+    const body = ({ stream }) => {
+      key = `${ADMIN_KEY}revoked`;
+      stream('answer').write('hello');
+      return 'done';
+    };
+    const onError = ({ code }) => code === 'PERMISSION_DENIED' && (key = ADMIN_KEY);
+    const code = (ctx) => stage.step(ctx, 'write', body);
+    const result = await stage.run(code, { taskTimeout: '1m' }, { apiKey: () => key, onError });
+    assert.deepEqual([result, stage.ran], ['done', ['write']]);
+  });
+});
