@@ -8,6 +8,8 @@ import typescript from 'typescript-eslint';
 export default defineConfig(
   js.configs.recommended,
   { files: ['**/*.{ts,cts,mts}'], extends: [typescript.configs.recommended] },
+  // The formatter may move the body of an `if` to the next line.
+  { files: ['clients/workflows/src/**/*.ts'], rules: { curly: ['error', 'multi-line'] } },
   // A pattern that ends with `*` alone would not make ESLint read a script without an extension.
   { files: ['**/!(*.*)'] },
   { ignores: ['crates/ui/**'], languageOptions: { globals: globals.node } },
