@@ -23,7 +23,7 @@ class Marker:
 
 
 def markers(events):
-    return [_marker(event) for event in events if event_name(event) == "MarkerRecorded"]
+    return [_marker(event) for event in events if event.marker_recorded_event_attributes.marker_name == "steadfast-step"]
 
 
 def _marker(event):
@@ -39,6 +39,16 @@ def _marker(event):
 
 
 def audit(events, executions):
+    audit_steps(events, executions)
+    assert not failed_tasks(events), f"a workflow task has failed: {failed_tasks(events)}"
+
+
+def failed_tasks(events):
+    failed = [attributes(it) for it in events if event_name(it) == "WorkflowTaskFailed"]
+    return [it for it in failed if show(it, "cause") not in HARMLESS_CAUSES]
+
+
+def audit_steps(events, executions):
     outcomes = [it for it in markers(events) if it.execution]
     _each_attempt_has_one_outcome(outcomes, executions)
     for execution in executions:
@@ -46,9 +56,6 @@ def audit(events, executions):
         _follows_recorded_outcomes(execution, outcomes)
     keys = {(it["name"], it["idempotencyKey"]) for it in executions}
     assert len(keys) == len(dict(keys)) == len({key for _, key in keys}), f"each step must have one key of its own: {keys}"
-    for event in events:
-        if event_name(event) == "WorkflowTaskFailed":
-            assert show(attributes(event), "cause") in HARMLESS_CAUSES, f"a workflow task has failed: {event}"
 
 
 def _each_attempt_has_one_outcome(outcomes, executions):

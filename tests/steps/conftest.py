@@ -1,4 +1,5 @@
 import pytest
+from programs import SDK
 from servers import OneServer, ThreeNodes
 from stage import Stage
 from xdist.scheduler import LoadScopeScheduling
@@ -19,6 +20,7 @@ def pytest_xdist_make_scheduler(config, log):
 
 
 def pytest_addoption(parser):
+    parser.addoption("--sdk", default=SDK, help="the absolute path of another build of the small SDK")
     parser.addoption("--seeds", type=int, default=GROUP, help="the number of random workflows")
     parser.addoption("--first-seed", type=int, default=0, help="the seed of the first random workflow")
 
@@ -40,8 +42,8 @@ def site(request, tmp_path_factory):
 
 
 @pytest.fixture
-def stage(site, tmp_path):
+def stage(site, tmp_path, pytestconfig):
     site.revive()
-    stage = Stage(site, tmp_path)
+    stage = Stage(site, tmp_path, pytestconfig.getoption("sdk"))
     yield stage
     stage.close()

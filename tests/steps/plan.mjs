@@ -1,43 +1,42 @@
-// One workflow that follows a plan of plans.py. Each execution of a step is written to the ledger, a file that outlasts a kill.
+// The workflows that follow a plan. plans.py says what each kind of part means.
 
-import { createHash, randomUUID } from 'node:crypto';
-import { appendFileSync, existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { ActivityError, NonRetryableError, StepError, workflow } from '../../clients/workflows/dist/index.js';
+import pLimit from 'p-limit';
+import { execute, isOpen, mix } from './bodies.mjs';
+import { beginTrace, note, see } from './ledger.mjs';
+import { sdk } from './sdk.mjs';
 
-const mix = (...parts) => createHash('sha256').update(parts.join(' ')).digest('hex').slice(0, 8);
-const isOpen = (gate) => existsSync(`gate-${gate}`);
-
-export function note(kind, fields) {
-  appendFileSync('ledger', `${JSON.stringify({ kind, at: Date.now(), pid: process.pid, ...fields })}\n`);
-}
-
-async function pass(gate, signal) {
-  while (gate && !isOpen(gate)) await delay(20, null, { signal });
-}
-
-// A flow has the value so far, and in `after` the executions of the steps that it has last seen the outcomes of.
+// A flow has the value so far, and in `after` the executions whose outcomes it has seen last.
 const follow = (ctx, part, flow) => kinds[part.kind](ctx, part, flow);
 const next = (flow, ...parts) => ({ ...flow, value: mix(flow.value, ...parts) });
-const join = (flows) => ({ value: mix(...flows.map((it) => it.value)), after: flows.flatMap((it) => it.after) });
+const join = (flows) => ({
+  value: mix(...flows.map((it) => it.value)),
+  after: flows.flatMap((it) => it.after),
+});
+const numbered = (part, number) => ({ ...part, name: `${part.name}-${number}` });
+const isCancellation = (error) => error instanceof sdk.CancelledError;
 
-const kinds = {
-  async step(ctx, { name, ms, failures, attempts, pause, fatal, gate }, flow) {
-    const execute = async ({ attempt, signal, idempotencyKey }) => {
-      const execution = randomUUID();
-      note('step', { workflow: ctx.workflowId, name, attempt, execution, idempotencyKey, after: flow.after });
-      if (ms) await delay(ms, null, { signal });
-      if (attempt <= failures) throw new (fatal ? NonRetryableError : Error)(`execution ${execution} has failed`);
-      await pass(gate, signal);
-      return { value: mix(flow.value, name, attempt), after: [execution] };
-    };
-    return ctx.step(name, execute, { retry: { attempts, initialDelay: pause, factor: 1 } });
+const calls = {
+  async step(ctx, part, flow) {
+    const retry = { attempts: part.attempts, initialDelay: part.pause, factor: 1 };
+    const result = await ctx.step(part.name, (info) => execute(ctx, part, flow, info), { retry });
+    see(ctx, 'result', part.name);
+    return result;
+  },
+
+  async unawaited(ctx, part, flow) {
+    ctx.step(part.name, (info) => execute(ctx, { ...part, deaf: true }, flow, info));
+    see(ctx, 'unawaited', part.name);
+    return flow;
   },
 
   // A crash costs an activity an attempt, and only its timeout tells the server of that.
   async activity(ctx, part, flow) {
-    const options = { timeout: '1h', heartbeatTimeout: '2s', retry: { attempts: 1000, initialDelay: 20, factor: 1 } };
-    return { ...flow, value: await ctx.activity('work', [part, flow.value], options) };
+    const retry = { attempts: 1000, initialDelay: 20, factor: 1 };
+    const options = { timeout: '1h', heartbeatTimeout: '2s', retry };
+    const value = await ctx.activity('work', [part, flow.value], options);
+    see(ctx, 'result', part.name);
+    return { ...flow, value };
   },
 
   async sleep(ctx, { ms }, flow) {
@@ -45,10 +44,193 @@ const kinds = {
     return flow;
   },
 
-  async signal(ctx, { name, timeout }, flow) {
-    return next(flow, (await ctx.signal(name, { timeout: timeout ?? undefined })) ?? 'timeout');
+  async child(ctx, { name, workflow, plan, detached, task_timeout: taskTimeout }, flow) {
+    const options = { id: `${ctx.workflowId}.${name}`, args: [plan, flow.value], taskTimeout };
+    if (detached) return ctx.startChild(workflow, options).then(() => flow);
+    const value = await ctx.child(workflow, options);
+    see(ctx, 'result', name);
+    return { ...flow, value };
   },
 
+  continued: async (ctx, { part }, flow) => ctx.continueAsNew(part, flow.value),
+};
+
+/** The ways to write a race between waits for signals. Each gives the winner's value. */
+const races = {
+  bare: (waits) => Promise.race(waits.map((wait) => wait())),
+  any: (waits) =>
+    Promise.any(waits.map((wait) => wait())).catch((error) => Promise.reject(error.errors[0])),
+  'hand-made': (waits) =>
+    new Promise((resolve, reject) => {
+      for (const wait of waits) wait().then(resolve, reject);
+    }),
+  async mapped(waits) {
+    const winner = await Promise.race(waits.map((wait) => wait().then((value) => ({ value }))));
+    return winner.value;
+  },
+  nested: ([first, ...others]) => Promise.race([first(), races.bare(others)]),
+  wrapped: (waits) => Promise.race(waits.map(async (wait) => await wait())),
+};
+
+const signals = {
+  async signal(ctx, { name, timeout }, flow) {
+    const value = await ctx.signal(name, { timeout: timeout ?? undefined });
+    if (value) see(ctx, 'signal', value);
+    return next(flow, value?.split(' ')[0] ?? 'timeout');
+  },
+
+  async listen(ctx, { names, count, form, keeps, reminders, each }, flow) {
+    const waits = names.map((name) => () => ctx.signal(name));
+    if (keeps) waits[0] = keptWait(ctx, names[0]);
+    let reminded = 0;
+    for (let read = 0; read < count;) {
+      const reminder = reminders[reminded];
+      const value = await races[form](reminder ? [...waits, () => ctx.sleep(reminder)] : waits);
+      if (value) {
+        see(ctx, 'signal', value);
+        waits[0].renewAfter?.(value);
+        if (each) await follow(ctx, numbered(each, read), flow);
+        read++;
+      } else if (reminders[++reminded] === 0) break;
+    }
+    return flow;
+  },
+
+  async handle(ctx, { name, count, timeout, each }, flow) {
+    let read = 0;
+    const remove = ctx.on(name, async (value) => {
+      see(ctx, 'signal', value);
+      read++;
+      if (each) await follow(ctx, numbered(each, read), flow);
+    });
+    const isDone = () => read >= count && ctx.allHandlersFinished;
+    const isMet = await ctx.until(isDone, { timeout: timeout ?? undefined });
+    see(ctx, 'condition', name, isMet ? read >= count : timeout !== null);
+    remove();
+    return flow;
+  },
+};
+
+/** One wait enters race after race, until it has won. A signal's value begins with its name. */
+function keptWait(ctx, name) {
+  let promise;
+  const wait = () => (promise ??= ctx.signal(name));
+  wait.renewAfter = (value) => {
+    if (value.startsWith(`${name} `)) promise = undefined;
+  };
+  return wait;
+}
+
+/** The ways to work through items. Each goes on after an error, and gives the errors. */
+const pools = {
+  async limit(items, width, work) {
+    const limit = pLimit(width);
+    const outcomes = await Promise.allSettled(items.map((item) => limit(work, item)));
+    return outcomes.filter((it) => it.status === 'rejected').map((it) => it.reason);
+  },
+  async lanes(items, width, work) {
+    const queue = items.values();
+    const errors = [];
+    const lane = async () => {
+      for (const item of queue) await work(item).catch((error) => errors.push(error));
+    };
+    await Promise.all(Array.from({ length: width }, lane));
+    return errors;
+  },
+};
+
+const branches = {
+  async sequence(ctx, { parts }, flow) {
+    for (const part of parts) flow = await follow(ctx, part, flow);
+    return flow;
+  },
+
+  async parallel(ctx, { parts }, flow) {
+    return join(await Promise.all(parts.map((part) => follow(ctx, part, flow))));
+  },
+
+  // The winner is in the name of the next step, so a replay must find the same one.
+  async race(ctx, { parts, then }, flow) {
+    const enter = async (part, index) => [index, await follow(ctx, part, flow)];
+    const [winner, { after }] = await Promise.race(parts.map(enter));
+    const noted = await follow(ctx, numbered(then, `won-by-${winner}`), { ...flow, after });
+    return { ...flow, after: noted.after };
+  },
+
+  async pool(ctx, { parts, form, width, swallows }, flow) {
+    const errors = await pools[form](parts, width, (part) => follow(ctx, part, flow));
+    if (errors.length > 0 && !swallows) throw errors[0];
+    return flow;
+  },
+
+  async dropped(ctx, { part }, flow) {
+    see(ctx, 'dropped', part.name);
+    void follow(ctx, part, flow);
+    return flow;
+  },
+};
+
+/** As in a real program, the clean-up has a call and a body of its own. */
+async function cleanUp(ctx, { name, undo }, flow) {
+  for (const part of undo) {
+    await ctx.step(part.name, (facts) => execute(ctx, part, flow, facts), {
+      retry: { initialDelay: part.pause },
+    });
+    see(ctx, 'result', part.name);
+  }
+  see(ctx, 'cleaned', name);
+}
+
+const errors = {
+  async caught(ctx, { part }, flow) {
+    try {
+      return await follow(ctx, part, flow);
+    } catch (error) {
+      if (!['StepError', 'ActivityError', 'ChildError'].includes(error.name)) throw error;
+      const own = error instanceof sdk.StepError && /execution (\S+) has/.exec(error.message);
+      return { ...next(flow, 'caught'), after: own ? [own[1]] : [] };
+    }
+  },
+
+  async guarded(ctx, guard, flow) {
+    see(ctx, 'entered', guard.name);
+    let isDue = guard.shielded;
+    try {
+      return await follow(ctx, guard.part, flow);
+    } catch (error) {
+      isDue ||= isCancellation(error);
+      throw error;
+    } finally {
+      see(ctx, isDue ? 'cleaning' : 'left', guard.name);
+      if (guard.shielded) await ctx.shield(() => cleanUp(ctx, guard, flow));
+      else if (isDue) await cleanUp(ctx, guard, flow);
+    }
+  },
+
+  async throwing(ctx, { name, parts: [before, meanwhile], as_text: asText, awaited }, flow) {
+    const thrown = asText ? `${name} is sold out` : new Error(`${name} is sold out`);
+    const branch = follow(ctx, before, flow).then(() => {
+      see(ctx, 'thrown', name);
+      throw thrown;
+    });
+    const result = await follow(ctx, meanwhile, flow);
+    if (!awaited) return result;
+    see(ctx, 'awaited', name);
+    const error = await branch.catch((it) => it);
+    if (error !== thrown) throw error;
+    return result;
+  },
+
+  async broken(ctx, { how, listens }, flow) {
+    if (listens) ctx.signal('never');
+    if (how === 'type error') throw new TypeError('the code has a bug');
+    await delay(20);
+    if (how === 'late call') await ctx.sleep(1);
+    return flow;
+  },
+};
+
+const delays = {
   async ticks(ctx, { count }, flow) {
     for (let tick = 0; tick < count; tick++) await null;
     return flow;
@@ -60,49 +242,25 @@ const kinds = {
     while (!isOpen(gate)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
     return flow;
   },
-
-  async sequence(ctx, { parts }, flow) {
-    for (const part of parts) flow = await follow(ctx, part, flow);
-    return flow;
-  },
-
-  async parallel(ctx, { parts }, flow) {
-    return join(await Promise.all(parts.map((part) => follow(ctx, part, flow))));
-  },
-
-  // The result does not depend on the winner, but the name of the next step does. So a replay must find the same winner.
-  async race(ctx, { parts, then }, flow) {
-    const [winner, { after }] = await Promise.race(parts.map(async (part, index) => [index, await follow(ctx, part, flow)]));
-    const noted = await follow(ctx, { ...then, name: `${then.name}-won-by-${winner}` }, { ...flow, after });
-    return { ...flow, after: noted.after };
-  },
-
-  async caught(ctx, { part }, flow) {
-    try {
-      return await follow(ctx, part, flow);
-    } catch (error) {
-      if (!(error instanceof StepError || error instanceof ActivityError)) throw error;
-      return { ...next(flow, 'caught'), after: /execution (\S+) has failed/.exec(error.message)?.slice(1) ?? [] };
-    }
-  },
-
-  async unawaited(ctx, { name, ms }, flow) {
-    ctx.step(name, async ({ attempt, idempotencyKey }) => {
-      const execution = randomUUID();
-      note('step', { workflow: ctx.workflowId, name, attempt, execution, idempotencyKey, after: flow.after });
-      await delay(ms);
-      return { after: [execution] };
-    });
-    return flow;
-  },
 };
 
-export const plan = workflow('plan', async (ctx, root) => (await follow(ctx, root, { value: '', after: [] })).value);
+const kinds = { ...calls, ...signals, ...branches, ...errors, ...delays };
 
-export async function work({ name, ms, fatal, gate }, value) {
-  note('activity', { name });
-  await delay(ms);
-  await pass(gate);
-  if (fatal) throw new NonRetryableError(`${name} has failed`);
-  return mix(value, name);
+async function run(ctx, root, value = '') {
+  beginTrace(ctx);
+  // The released SDK has no queries.
+  ctx.query?.('input', () => value);
+  try {
+    const flow = await follow(ctx, root, { value, after: [] });
+    see(ctx, 'returned', flow.value);
+    return flow.value;
+  } catch (error) {
+    see(ctx, 'threw', error.name);
+    throw error;
+  }
 }
+
+export const workflows = {
+  plan: sdk.workflow('plan', run),
+  strict: sdk.workflow('strict', run, { cancellation: 'strict' }),
+};

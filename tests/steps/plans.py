@@ -7,8 +7,11 @@ import random
 FAILED = "failed"
 
 
-def step(name, ms=0, failures=0, attempts=10, pause=20, fatal=False, gate=None):
-    """The first `failures` attempts throw, and the next comes after `pause` ms. An attempt that succeeds first waits for the `gate`."""
+def step(name, ms=0, failures=0, attempts=10, pause=20, fatal=False, gate=None, deaf=False, sends=()):
+    """The first `failures` attempts throw, and the next comes after `pause` ms. An attempt that succeeds first waits for the `gate`.
+
+    Each attempt begins by sending the messages of `sends` to its own run. A `deaf` one ignores its abort signal.
+    """
     return {"kind": "step", **locals()}
 
 
@@ -54,7 +57,56 @@ def caught(part):
     return {"kind": "caught", "part": part}
 
 
+def listen(names, count, form, keeps, reminders, each):
+    """A loop that races waits for these signals until it has read `count`, and follows each with the step `each`, if any.
+
+    If it `keeps` its first wait, that enters the next race after it has lost. The `reminders` are sleeps that also take part, one
+    after the other. A 0 among them ends the loop.
+    """
+    return {"kind": "listen", **locals()}
+
+
+def handle(name, count, timeout, each):
+    """A handler that runs the step `each`, if any, and a condition that waits until it has finished `count` signals."""
+    return {"kind": "handle", **locals()}
+
+
+def pool(parts, form, width, swallows):
+    """It tries all parts, `width` at a time. Then it throws the first error, unless it `swallows` them."""
+    return {"kind": "pool", **locals()}
+
+
+def guarded(name, part, undo, shielded):
+    """The steps of `undo` follow the part: always if they are `shielded`, and otherwise after a CancelledError."""
+    return {"kind": "guarded", **locals()}
+
+
+def throwing(name, parts, as_text, awaited):
+    """A branch throws after the first part. It is `awaited` only after the second, or never."""
+    return {"kind": "throwing", **locals()}
+
+
+def dropped(part):
+    """An async function awaits the step, and nothing awaits that function."""
+    return {"kind": "dropped", "part": part}
+
+
+def child(name, workflow, plan, detached, task_timeout):
+    return {"kind": "child", **locals()}
+
+
+def continued(part):
+    """The run continues as new, with this plan."""
+    return {"kind": "continued", "part": part}
+
+
+def broken(how, listens):
+    """A "type error", or a "late call" or a "late end" after a foreign await. If it `listens`, a wait for a signal is open."""
+    return {"kind": "broken", **locals()}
+
+
 def walk(part):
+    """All parts of one workflow id, so without those of children."""
     yield part
     for inner in part.get("parts", [part["part"]] if "part" in part else []):
         yield from walk(inner)
@@ -83,6 +135,12 @@ def expected(part, value=""):
         case "parallel":
             values = [expected(inner, value) for inner in part["parts"]]
             return FAILED if FAILED in values else _mix(*values)
+        case "guarded" | "continued":
+            return expected(part["part"], value)
+        case "throwing":
+            return expected(part["parts"][1], value)
+        case "child" if not part["detached"]:
+            return expected(part["plan"], value)
         case "caught":
             result = expected(part["part"], value)
             return _mix(value, "caught") if result == FAILED else result

@@ -8,6 +8,8 @@ from pathlib import Path
 
 from client import PATIENCE
 
+SDK = Path(__file__).parents[2] / "clients/workflows"
+
 
 class Rejected(Exception):
     """A promise of the SDK was rejected. The text is `NAME: MESSAGE`."""
@@ -16,8 +18,8 @@ class Rejected(Exception):
 class Program:
     """A process of program.mjs in `folder`. `program("start", id="a")` makes a request, and waits for its answer."""
 
-    def __init__(self, folder):
-        command = ["node", Path(__file__).with_name("program.mjs")]
+    def __init__(self, folder, sdk):
+        command = ["node", Path(__file__).with_name("program.mjs"), sdk]
         self.child = subprocess.Popen(command, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
         self._answers = []
         threading.Thread(target=self._read, daemon=True).start()

@@ -3,7 +3,7 @@
 import json
 import signal
 import uuid
-from collections import Counter
+from collections import Counter, defaultdict
 
 import pytest
 from audit import audit, markers
@@ -11,7 +11,7 @@ from client import PATIENCE, eventually
 from history import lines
 from members import patiently
 from plans import FAILED, expected
-from programs import Program, Rejected
+from programs import SDK, Program, Rejected
 
 # A dead worker's runs go on after this time. No test needs a worker to be faster than that.
 TASK_TIMEOUT = "2s"
@@ -20,19 +20,22 @@ TASK_TIMEOUT = "2s"
 class Stage:
     """Tests call a run by a short name. Its workflow id begins with the task queue."""
 
-    def __init__(self, site, folder):
+    def __init__(self, site, folder, sdk=SDK):
         self.site, self.folder, self.queue = site, folder, uuid.uuid4().hex[:8]
-        self.programs, self.plans = [], {}
+        self.sdk, self.programs, self.plans = sdk, [], {}
+        self._entries, self._bytes_read = defaultdict(list), 0
         (folder / "ledger").touch()
 
     def worker(self, **options):
-        return self._program("serve", options)
+        # One attempt may meet all kills of a test. The released SDK has no such limit.
+        defaults = {} if "sdk" in options else {"maxCrashes": 1000}
+        return self._program("serve", defaults | options)
 
     def caller(self, **options):
         return self._program("connect", options)
 
     def _program(self, request, options):
-        self.programs.append(Program(self.folder))
+        self.programs.append(Program(self.folder, options.pop("sdk", self.sdk)))
         defaults = {"address": [node.address for node in self.site.nodes], "taskQueue": self.queue, "patience": PATIENCE * 1000}
         self.programs[-1](request, **defaults | options)
         return self.programs[-1]
@@ -53,9 +56,14 @@ class Stage:
         (self.folder / f"gate-{gate}").touch()
 
     def ledger(self, kind, run=None):
-        # The last line may be half written.
-        entries = map(json.loads, (self.folder / "ledger").read_text().split("\n")[:-1])
-        return [it for it in entries if it["kind"] == kind and (run is None or it["workflow"] == self.id(run))]
+        with (self.folder / "ledger").open("rb") as file:
+            file.seek(self._bytes_read)
+            # The last line may be half written.
+            for line in file.read().split(b"\n")[:-1]:
+                self._bytes_read += len(line) + 1
+                entry = json.loads(line)
+                self._entries[entry["kind"]].append(entry)
+        return [it for it in self._entries[kind] if run is None or it["workflow"] == self.id(run)]
 
     def executions(self, run):
         """How often each step has begun."""
@@ -64,11 +72,13 @@ class Stage:
     def await_executions(self, run, **counts):
         eventually(lambda: self.executions(run) >= Counter(counts))
 
-    def history(self, run):
+    def history(self, run, run_id=""):
+        execution = {"workflow_id": self.id(run), "run_id": run_id}
+
         def read():
             client, events, token = self.site.client(), [], b""
             while not events or token:
-                page = client("GetWorkflowExecutionHistory", execution={"workflow_id": self.id(run)}, next_page_token=token)
+                page = client("GetWorkflowExecutionHistory", execution=execution, next_page_token=token)
                 events, token = [*events, *page.history.events], page.next_page_token
             return events
 

@@ -114,12 +114,15 @@ def test_long_steps_stay_with_their_workers_when_a_node_dies(stage):
 
 def test_a_cancellation_outlasts_a_kill_of_the_worker(stage):
     worker, caller = stage.worker(), stage.caller()
-    branches = parallel(step("b", gate="never"), step("c", failures=1, pause=HOUR * 1000), sleep(HOUR * 1000), activity("work", gate="never"))
+    branches = parallel(step("b", gate="never"), step("c", failures=1, pause=HOUR * 1000), sleep(HOUR * 1000), activity("work", gate="late"))
     stage.start(caller, run=sequence(step("a"), branches, step("d")))
     eventually(lambda: stage.recorded("run", "failed") == {"c"})
     worker.kill()
     caller("cancel", id=stage.id("run"))
     stage.worker()
+    # The new worker may have begun the activity again, and then the run waits for its end.
+    eventually(lambda: "ActivityTaskCancelRequested" in map(event_name, stage.history("run")))
+    stage.open("late")
     with pytest.raises(Rejected, match="^WorkflowFailedError: .* was cancelled"):
         caller("result", id=stage.id("run"))
     audit(stage.history("run"), stage.ledger("step", "run"))

@@ -4,28 +4,26 @@ The moments of the crashes depend on the machine, so a failure may need several 
 """
 
 import random
-import signal
+import re
 
-from client import PATIENCE, eventually
+from crew import Crew
 from plans import random_plan, walk
 from servers import on_one_server
 
-# So many workflows start before each crash.
-BATCH = 5
+# The warnings about branches that have lost a race, or whose sibling has failed.
+LEFTOVERS = re.compile("has ended without waiting for|has ended with unread signals|lost a race")
 
 
-class Troupe:
-    """Two workers, and a caller that outlasts all crashes."""
+class Troupe(Crew):
+    """Two workers with plans that nothing cancels."""
 
     def __init__(self, stage, dice):
-        self.stage, self.dice = stage, dice
-        self.workers, self.caller = [stage.worker(), stage.worker()], stage.caller()
+        super().__init__(stage, dice, [stage.worker(), stage.worker()])
         self.results, self.unsent = {}, []
 
     def start(self, seed):
         run, plan = f"seed_{seed}", random_plan(seed)
-        # A worker runs what it starts.
-        self.stage.start(self.dice.choice([self.caller, *self.workers]), **{run: plan})
+        self.stage.start(self.starter(), **{run: plan})
         self.results[run] = self.caller.future("result", id=self.stage.id(run))
         self.unsent += [(run, it["name"]) for it in walk(plan) if it["kind"] == "signal" and not it["timeout"]]
 
@@ -36,32 +34,13 @@ class Troupe:
             run, name = self.unsent.pop()
             self.caller.future("signal", id=self.stage.id(run), name=name, value=name)
 
-    def kill_worker(self):
-        self.workers.pop(self.dice.randrange(2)).kill()
-        self.workers.append(self.stage.worker())
-
-    def stop_worker(self):
-        self.workers.pop(self.dice.randrange(2)).stop(grace=self.dice.choice([0, 50, PATIENCE * 1000]))
-        self.workers.append(self.stage.worker())
-
-    def kill_node(self, how=signal.SIGKILL):
-        self.stage.site.end([self.dice.choice(self.stage.site.nodes)], how)
-        self.stage.site.revive()
-
-    def stop_node(self):
-        self.kill_node(signal.SIGTERM)
-
-    def kill_worker_and_node(self):
-        self.workers.pop(self.dice.randrange(2)).kill()
-        self.kill_node()
-        self.workers.append(self.stage.worker())
-
     def check(self):
         self.send_signals(1)
         for run, result in self.results.items():
             self.stage.check(run, result)
         # The history has only the first failure of a task.
-        assert [it for it in self.stage.ledger("error") if it["name"] not in ("UnreachableError", "ServerError")] == []
+        errors = [it for it in self.stage.ledger("error") if it["name"] not in ("UnreachableError", "ServerError")]
+        assert [it for it in errors if not LEFTOVERS.search(it["message"])] == []
 
 
 @on_one_server
@@ -74,17 +53,14 @@ def test_random_workflows_without_crashes_have_the_expected_results(stage, seeds
 
 
 def test_random_workflows_with_random_crashes_have_the_same_results(stage, seeds):
-    dice = random.Random(seeds[0])
-    troupe = Troupe(stage, dice)
-    crashes = [*[troupe.kill_worker] * 3, *[troupe.stop_worker] * 2, troupe.kill_node, troupe.stop_node, troupe.kill_worker_and_node]
-    dice.shuffle(crashes)
-    for index, crash in zip(range(0, len(seeds), BATCH), crashes):
-        batch = seeds[index : index + BATCH]
-        # Each plan executes at least its first step.
-        moment = len(stage.ledger("step")) + dice.randint(1, len(batch))
+    troupe = Troupe(stage, random.Random(seeds[0]))
+
+    def start(batch):
         for seed in batch:
             troupe.start(seed)
         troupe.send_signals(0.5)
-        eventually(lambda moment=moment: len(stage.ledger("step")) >= moment, every=0.01)
-        crash()
+        # Each plan executes at least its first step.
+        return len(batch)
+
+    troupe.crash_between(seeds, start)
     troupe.check()
