@@ -10,9 +10,9 @@ import pytest
 
 @pytest.fixture
 def clone(tmp_path):
-    for folder in ("tests", "bin", "node_modules", "clients/workflows/src", "clients/workflows/dist"):
+    for folder in ("tests", "bin", "node_modules", "clients/workflows/src", "clients/workflows/dist/cjs"):
         (tmp_path / folder).mkdir(parents=True)
-    for file in ("package-lock.json", "clients/workflows/tsconfig.json"):
+    for file in ("package-lock.json", "clients/workflows/tsconfig.json", "clients/workflows/build.js"):
         (tmp_path / file).write_text("{}")
     for program in ("npm", "node"):
         # The pause gives other copies the time to begin, too.

@@ -11,7 +11,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 # The projects of `steadfast init` have tests for their users, which tests/start runs.
-TEMPLATES = "crates/server/templates/"
+TEMPLATES = "crates/steadfast/templates/"
 
 
 def output_of(*command):
@@ -67,8 +67,10 @@ def test_the_suites_that_share_a_folder_run_all_its_cases(commands, monkeypatch)
 
 def test_each_javascript_file_with_tests_is_run(commands):
     patterns = [word for arguments in arguments_after("--test", commands) for word in arguments if word.endswith(".js")]
-    # The first are compiled by their suite. tests/streams/test_clients.py runs the second.
-    patterns += ["tests/sdk/typescript/src/tests/*.test.ts", "tests/streams/conformance.test.js"]
+    # Those in TypeScript are compiled by their suites. tests/streams/test_clients.py runs the last.
+    patterns += ["tests/sdk/typescript/src/tests/*.test.ts", "samples/steps/src/samples.test.ts", "tests/streams/conformance.test.js"]
+    # runners.test.js gives this to several test runners.
+    patterns.append("clients/workflows/test/programs/runner.cjs")
     run = {str(path.relative_to(ROOT)) for pattern in patterns for path in ROOT.glob(pattern)}
     with_tests = {name for name in files("*js", "*.*ts") if re.search(r"^(test|describe|it)\(", (ROOT / name).read_text(), re.MULTILINE)}
     assert (with_tests | files("*.test.*js", "*.test.*ts")) - run == set()
