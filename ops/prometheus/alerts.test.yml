@@ -458,8 +458,6 @@ tests:
         values: '1x29 stale _x6 1x40'
       - series: 'failed_workflow_tasks{job="steadfast", instance="a", namespace="n", workflowType="Order", failure="NonDeterministicError"}'
         values: '1x29 stale _x6 1x40'
-      - series: 'schedule_missed_catchup_window{job="steadfast", instance="a", namespace="n"}'
-        values: '1x29 stale _x6 1x40'
     promql_expr_test:
       - expr: count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[70m]))
         eval_time: 70m
@@ -601,24 +599,30 @@ tests:
         eval_time: 8m
         exp_samples: [{ labels: '{namespace="bad"}', value: 1 }]
 
-  - name: a schedule misses actions while the server is down
+  - name: a schedule is overdue, fails after a restart, and then succeeds
     interval: 1m
     input_series:
-      - series: 'process_start_time_seconds{job="steadfast", instance="a"}'
-        values: '-9000x19 stale _x17 2270x30'
-      - series: 'schedule_missed_catchup_window{job="steadfast", instance="a", namespace="bad"}'
-        values: '0x19 stale _x17 3x30'
-      - series: 'schedule_missed_catchup_window{job="steadfast", instance="a", namespace="good"}'
-        values: '0x19 stale _x17 0x30'
+      - series: 'steadfast_recurring_problems{namespace="n", kind="schedule", id="_other_", state="failing"}'
+        values: '0x70'
+      - series: 'steadfast_recurring_problems{namespace="n", kind="schedule", id="backup", state="overdue"}'
+        values: '_x10 1x9 stale'
+      - series: 'steadfast_recurring_problems{namespace="n", kind="schedule", id="backup", state="failing"}'
+        values: '_x22 1x38 stale'
     promql_expr_test:
-      - expr: count by (namespace) (ALERTS{alertname="SteadfastScheduleMissed", alertstate="firing"})
-        eval_time: 19m
+      - expr: count by (id) (ALERTS{alertname="SteadfastRecurringWorkFails", alertstate="firing"})
+        eval_time: 9m
         exp_samples: []
-      - expr: count by (namespace) (ALERTS{alertname="SteadfastScheduleMissed", alertstate="firing"})
-        eval_time: 38m
-        exp_samples: [{ labels: '{namespace="bad"}', value: 1 }]
-      - expr: count by (namespace) (ALERTS{alertname="SteadfastScheduleMissed", alertstate="firing"})
+      - expr: count by (id) (ALERTS{alertname="SteadfastRecurringWorkFails", alertstate="firing"})
+        eval_time: 21m
+        exp_samples: [{ labels: '{id="backup"}', value: 1 }]
+      - expr: count by (id) (ALERTS{alertname="SteadfastRecurringWorkFails", alertstate="firing"})
+        eval_time: 23m
+        exp_samples: [{ labels: '{id="backup"}', value: 1 }]
+      - expr: count by (id) (ALERTS{alertname="SteadfastRecurringWorkFails", alertstate="firing"})
         eval_time: 60m
+        exp_samples: [{ labels: '{id="backup"}', value: 1 }]
+      - expr: count by (id) (ALERTS{alertname="SteadfastRecurringWorkFails", alertstate="firing"})
+        eval_time: 67m
         exp_samples: []
 
   - name: a node is fenced
@@ -672,6 +676,24 @@ tests:
         eval_time: 7m
         exp_samples: [{ labels: '{job="bad"}', value: 1 }]
       - expr: count by (job) (ALERTS{alertname="SteadfastShardsWithoutOwner", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []
+
+  - name: an old primary goes on after a promotion
+    interval: 1m
+    input_series:
+      - series: 'steadfast_database_two_primaries{job="bad", instance="a"}'
+        values: '0x4 1x10 0x10'
+      - series: 'steadfast_database_two_primaries{job="good", instance="b"}'
+        values: '0x6 1 0x18'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SteadfastTwoPrimaries", alertstate="firing"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastTwoPrimaries", alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+      - expr: count by (job) (ALERTS{alertname="SteadfastTwoPrimaries", alertstate="firing"})
         eval_time: 20m
         exp_samples: []
 

@@ -245,6 +245,16 @@ groups:
           description: "No node runs the workflows of {{ $value }} of the 64 shards."
           runbook_url: http://localhost:8233/runbooks/failing-node
 
+      - alert: SteadfastTwoPrimaries
+        expr: max by (job) (steadfast_database_two_primaries) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Two databases of {{ $labels.job }} accept writes
+          description: Each may have commits that the other lacks. Keep the promoted one, and stop the old primary.
+          runbook_url: http://localhost:8233/runbooks/failing-node
+
       - alert: SteadfastStandbyMissing
         expr: max by (job) (steadfast_database_standbys_missing) > 0
         for: 2m
@@ -340,12 +350,6 @@ groups:
               and on (job, instance) last_over_time(steadfast_ready[5m] offset 15m)
             or failed_workflow_tasks and on (job, instance) time() - process_start_time_seconds < 900
             or increase(failed_workflow_tasks[15m])
-      - record: steadfast:schedule_missed_catchup_window:increase15m
-        expr: |
-          schedule_missed_catchup_window unless last_over_time(schedule_missed_catchup_window[5m] offset 15m)
-              and on (job, instance) last_over_time(steadfast_ready[5m] offset 15m)
-            or schedule_missed_catchup_window and on (job, instance) time() - process_start_time_seconds < 900
-            or increase(schedule_missed_catchup_window[15m])
 
       # One node of a cluster serves this gauge. The minute keeps the alert on while another one takes over.
       - alert: SteadfastWorkflowsStuck
@@ -470,13 +474,12 @@ groups:
           description: "Runs that have failed in the last 24 hours with an error not seen before: {{ $value }}."
           runbook_url: http://localhost:8233/runbooks/stuck-functions
 
-      - alert: SteadfastScheduleMissed
-        expr: sum by (namespace) (steadfast:schedule_missed_catchup_window:increase15m) > 0
+      # The state is left out, and the five minutes bridge a restart, so that only a success or a pause ends the alert.
+      - alert: SteadfastRecurringWorkFails
+        expr: max by (namespace, kind, id, queue) (max_over_time(steadfast_recurring_problems[5m])) > 0
         labels:
           severity: warning
         annotations:
-          summary: Schedules have missed actions in {{ $labels.namespace }}
-          description: >-
-            About {{ $value | printf "%.0f" }} workflows did not start, because the server was down or late for longer than
-            the catch-up window. A backfill starts them.
-          runbook_url: http://localhost:8233/runbooks/stuck-workflow
+          summary: The {{ $labels.kind }} {{ $labels.id }} in {{ $labels.namespace }} is failing or overdue
+          description: Its last run has failed, or a due time has had no success within the grace period. The overview page of the web UI says why.
+          runbook_url: http://localhost:8233/runbooks/recurring-work

@@ -35,7 +35,7 @@
 
 {{- define "steadfast.checkConfig" -}}
 {{- $own := list "store" "db-filename" "in-memory" "ip" "port" "http-port" "ui-port" "metrics-port" "cluster-port" "cluster-address" "cluster-name" "site" "other-site" "auth" "allow-anyone-full-access" "admin-password" "admin-key" "tls-cert-file" "tls-key-file" "tls-client-ca-file" "tls-client-cert-optional" -}}
-{{- $secret := list "oidc-client-secret" "alert-webhook" "alert-webhook-secret" "alert-smtp-password" -}}
+{{- $secret := list "oidc-client-secret" "alert-ping" "alert-webhook" "alert-webhook-secret" "alert-smtp-password" -}}
 {{- range $key, $_ := . -}}
 {{- if has $key $own -}}
 {{- fail (printf "config.%s: the chart sets this itself; see values.yaml" $key) -}}

@@ -71,7 +71,7 @@ envFrom:
 {{- end }}
 {{- end -}}
 
-{{/* With it, the migration also creates the catalogue of packs. */}}
+{{/* With it, the migration also creates the pack index. */}}
 {{- define "steadfast.coldStoreVariable" -}}
 {{- with (.Values.coldStore | default dict).urls -}}
 - name: STEADFAST_COLD_STORE
