@@ -1,4 +1,4 @@
-"""Real nodes while their primary changes or stalls. `crates/store/tests/conformance/primary.rs` has the rarer cases."""
+"""Real nodes while their primary changes or stalls. `test-crates/conformance/tests/stores/primary.rs` has the rarer cases."""
 
 import json
 import signal
@@ -6,6 +6,7 @@ import time
 import urllib.request
 
 import pytest
+from http_api import request
 from members import Cluster, patiently
 from own_service import own
 from postgres import Postgres
@@ -60,9 +61,14 @@ def test_work_leaves_a_frozen_primary_and_never_returns_to_it(pair):
         problems = own("DescribeCluster", address=nodes[1].http_address).json.get("problems", [])
         return [it["subject"] for it in problems if it["reason"] == "TwoPrimaries"]
 
+    def metrics():
+        return request("GET", "/metrics", address=nodes[1].http_address).text.splitlines()
+
     assert patiently(old_primaries) == [f"127.0.0.1:{old.port}"]
+    assert "steadfast_database_two_primaries 1" in metrics()
     old.crash()
     patiently(lambda: not old_primaries())
+    assert "steadfast_database_two_primaries 0" in metrics()
 
 
 def test_a_node_that_dies_after_a_stall_of_the_database_is_replaced_as_soon_as_any(

@@ -1,9 +1,9 @@
 // The app of the tests: node app.js SDK PORT LOG. SDK is `inngest` or `inngest3`. With the port `connect`, it is a worker that connects
 // to the server. It appends to LOG a line of JSON for each thing that it does.
 import { appendFileSync, existsSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
+import { listen } from './listen.js';
 
 const [sdk, port, logFile] = process.argv.slice(2);
 const { Inngest, NonRetriableError } = await import(sdk);
@@ -110,5 +110,6 @@ if (port === 'connect') {
   log('ready');
 } else {
   const { serve } = await import(`${sdk}/node`);
-  createServer(serve({ client: inngest, functions })).listen(Number(port), '127.0.0.1', () => log('ready'));
+  await listen(Number(port), serve({ client: inngest, functions }));
+  log('ready');
 }

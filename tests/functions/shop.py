@@ -141,6 +141,15 @@ class Shop:
         return eventually(look, PATIENCE)
 
 
+def print_stall(shop, app, event):
+    """Tells a call that hangs in the app from a checkpoint that hangs in the server, and from a call that was never made."""
+    print("last steps:", dict(app.logged("count")))
+    if app.port != "connect":
+        print("under way in the app:", request("GET", "/under-way", address=app.address).text, sep="\n")
+    run_id = shop.run_of(event)["run_id"]
+    print(f"why {run_id}:", shop.api(f"function-runs/{run_id}/why"))
+
+
 def counts_survive(shop, app, *faults):
     """Runs count to 30 while the faults happen. A fault may repeat a step that was not acknowledged, but no run may go back."""
     runs, steps, events = range(3 * len(faults)), 30, []
@@ -151,7 +160,11 @@ def counts_survive(shop, app, *faults):
         eventually(lambda: len(app.logged("count")) >= before + 10, PATIENCE, every=0.005)
         fault()
     for event in events:
-        assert shop.result(event) == list(range(steps))
+        try:
+            assert shop.result(event) == list(range(steps))
+        except AssertionError:
+            print_stall(shop, app, event)
+            raise
     for run in runs:
         counted = [n for of_run, n in app.logged("count") if of_run == run]
         assert set(counted) == set(range(steps))

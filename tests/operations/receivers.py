@@ -34,6 +34,11 @@ class Webhook:
                 if status == 200:
                     webhook.messages.append(json.loads(self.body))
 
+            def do_GET(self):
+                webhook.requests.append(self)
+                self.send_response(statuses.pop(0) if statuses else 200)
+                self.end_headers()
+
             def log_message(self, *_):
                 pass
 

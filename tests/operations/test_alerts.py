@@ -132,8 +132,8 @@ def test_a_schedule_whose_workflow_fails(serve, hook):
         request_id="r",
     )
     w.step(fail("no report"))
-    assert hook.wait_for("ScheduleActionFails")["url"].endswith("/schedules/nightly")
-    assert "no report" in hook.wait_for("Failed")["summary"]
+    alert = hook.wait_for("ScheduleActionFails")
+    assert alert["url"].endswith("/schedules/nightly") and "no report" in alert["summary"]
 
 
 def test_the_server_reports_that_it_cannot_write(serve, hook):

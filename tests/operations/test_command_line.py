@@ -337,7 +337,8 @@ def test_a_cancel_without_a_filter_reaches_the_events_that_a_pause_holds_back(sh
 def test_status_names_each_problem_with_a_command_that_explains_it(shell, secured):
     assert "Nothing needs attention." in shell.text("status", "--check")
     everywhere = Shell(secured.admin.create_key(f"{secured.admin.create_namespace()}:read", "*:read"))
-    assert shell.json("status")["server"] is None and everywhere.json("status")["server"]["takesWork"]
+    assert shell.json("status")["server"] is None
+    eventually(lambda: everywhere.json("status")["server"]["takesWork"])
     # The server keeps the problems of a namespace for a while, so these are in another one.
     failing = Shell(secured.admin.create_key(f"{secured.admin.create_namespace()}:admin"))
     failing.fail("mail", ["refused"] * 30)

@@ -94,12 +94,8 @@ def test_an_explanation_names_no_other_namespace(secured, ours, theirs):
     assert theirs.namespace not in why(ours)
 
     # All readers share the list of problems, so it names the other namespace to none of them.
-    start = {"workflow_id": "w", "workflow_type": {"name": "T"}, "task_queue": {"name": w.queue}}
-    schedule = {"spec": {"cron_string": ["0 0 1 1 *"]}, "action": {"start_workflow": start}}
-    now = {"trigger_immediately": {}}
-    ours("CreateSchedule", schedule_id="s", schedule=schedule, initial_patch=now, request_id="r")
     problems = lambda: both.rpc("ListProblems", namespace=ours.namespace).text
-    listed = eventually(lambda: text if "scheduleId" in (text := problems()) else None)
+    listed = eventually(lambda: text if w.queue in (text := problems()) else None)
     assert theirs.namespace not in listed
     poll.cancel()
 

@@ -201,7 +201,7 @@ def test_the_older_names_on_temporals_general_dashboard_have_their_values(server
     w = Scene(server.client)
     w.start()
     scrape = Scrape(server)
-    for name in ("no_poller_tasks", "state_transition_count_count", "cache_usage"):
+    for name in ("state_transition_count_count", "cache_usage"):
         assert scrape(name) == 1, name
     assert scrape("service_latency_nouserlatency_count", operation="StartWorkflowExecution") == 1
     made = {
@@ -214,6 +214,9 @@ def test_the_older_names_on_temporals_general_dashboard_have_their_values(server
     w.step(*sum(made.values(), []))
     scrape = Scrape(server)
     assert {name: scrape(f"{name}_command") for name in made} == {name: len(it) for name, it in made.items()}
+    # A task counts only after the server's recovery, which is over now that a worker has got one.
+    Scene(server.client).start()
+    eventually(lambda: Scrape(server)("no_poller_tasks") == scrape("no_poller_tasks") + 1)
 
 
 def test_a_malformed_request_is_the_callers_fault(server):

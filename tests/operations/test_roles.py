@@ -9,7 +9,7 @@ from pathlib import Path
 
 import grpc
 import pytest
-from client import Error
+from client import Error, eventually
 from google.protobuf import descriptor_pool, json_format, message_factory
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import (
     ProtoReflectionDescriptorDatabase,
@@ -215,7 +215,7 @@ OTHER_INNGEST_PATHS = {"/v0/connect", "/v1/realtime/connect", "/v1/realtime/sse"
 
 
 def test_every_path_for_inngest_with_every_role(secured):
-    router = (Path(__file__).parents[2] / "crates/http/src/functions/mod.rs").read_text()
+    router = (Path(__file__).parents[2] / "crates/http-port/src/functions/mod.rs").read_text()
     untried = set(re.findall(r'\.route\("(.*?)"', router)) - {path for _, path, _, _ in INNGEST_ROUTES}
     assert untried == OTHER_INNGEST_PATHS
     world, wrong = World(secured), []
@@ -243,7 +243,8 @@ def test_the_paths_outside_the_api(secured):
     handler = f"/namespaces/{world.namespace}/task-queues/q/nexus-services/s/o"
     for (role, where), caller in world.callers.items():
         for path in ["/healthz", "/health", "/readyz", "/openapi.yaml"]:
-            assert caller.http("GET", path).status == 200
+            # A slow disk fails a probe now and then.
+            eventually(lambda caller=caller, path=path: caller.http("GET", path).status == 200)
         may_read_all = where == "everywhere" and role in ALLOWS["read"]
         assert caller.http("GET", "/metrics").status == (200 if may_read_all else 403)
         # A GET is a bad request, once the caller is admitted.
@@ -254,8 +255,7 @@ def test_the_paths_outside_the_api(secured):
 
 
 def test_the_services_outside_the_api(secured, ours):
-    health = secured.stranger.raw("/grpc.health.v1.Health/Check", b"").result()
-    assert health == b"\x08\x01"
+    eventually(lambda: secured.stranger.raw("/grpc.health.v1.Health/Check", b"").result() == b"\x08\x01")
     reflection = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
     list_services = b"\x3a\x00"
     assert b"WorkflowService" in ours.raw(reflection, list_services).result()

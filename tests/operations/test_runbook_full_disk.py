@@ -2,6 +2,7 @@
 
 import os
 import resource
+import shutil
 import subprocess
 import sys
 from datetime import UTC, datetime
@@ -117,6 +118,18 @@ def test_a_removal_of_many_frees_a_full_disk(tmp_path, disk, kind):
             eventually(lambda: post("/api/v1/namespaces/default/batch-operations/b", batch) == 200)
             eventually(lambda: server.client("CountWorkflowExecutions").count == 0)
         eventually(lambda: add() == 200)
+
+
+def test_status_names_a_full_disk(tmp_path, disk):
+    if not disk.is_mounted:
+        run_in_mount_namespace("test_status_names_a_full_disk", tmp_path / "inside")
+        return
+    with ColdServer(tmp_path, store=disk.place / "full.db", cold=False) as server:
+        assert "runbook full-disk" not in server.run("status")
+        # With this much room, the server still accepts changes.
+        (disk.place / "old-logs").write_bytes(bytes(shutil.disk_usage(disk.place).free - (8 << 20)))
+        status = eventually(lambda: server.run("status", "--check", code=2))
+        assert "are free on the server's disk" in status and "runbook full-disk" in status
 
 
 async def test_full_disk(tmp_path, disk):

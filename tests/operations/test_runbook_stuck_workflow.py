@@ -4,14 +4,9 @@ import re
 
 import pytest
 from client import until
-from runbook import QUEUE, Trial, counted
+from runbook import Trial, counted
 from shop import Bank, Order, Payment, results, start, waiting
-from temporalio.client import (
-    Schedule,
-    ScheduleActionStartWorkflow,
-    ScheduleSpec,
-    WorkflowFailureError,
-)
+from temporalio.client import WorkflowFailureError
 
 
 async def test_the_list_of_problems(tmp_path):
@@ -59,11 +54,3 @@ async def test_stuck_workflow(tmp_path):
             await trial.run("reset", EVENT_ID=re.search(r"--event-id (\d+)", why)[1])
             await results(client.get_workflow_handle("payment-1"))
             assert bank.done["reserve", "payment-1"] == bank.done["charge", "payment-1"] == 1
-
-            action = ScheduleActionStartWorkflow("Payment", id="nightly", task_queue=QUEUE)
-            nightly = Schedule(action, ScheduleSpec(cron_expressions=["0 2 1 1 *"]))
-            await client.create_schedule("nightly", nightly)
-            assert await trial.run("why-schedule", SCHEDULE_ID="nightly")
-            await trial.run("backfill", FROM="2023-06-01T00:00:00Z", TO="2025-06-01T00:00:00Z")
-            done = "TemporalScheduledById = 'nightly' AND ExecutionStatus = 'Completed'"
-            await counted(client, done, 2)

@@ -134,10 +134,10 @@ def test_half_sent_messages_of_websockets_have_a_limit(server, path, key, mib_ea
             with suppress(ConnectionError):
                 one.sendall(frame)
         # A time limit alone would close them in their order.
-        closed = []
-        while not closed:
-            closed = [one for one in select.select(sockets, [], [])[0] if is_closed(one)]
-        assert closed != sockets[: len(closed)]
+        closed = set()
+        while len(closed) < 4:
+            closed |= {one for one in select.select(set(sockets) - closed, [], [])[0] if is_closed(one)}
+        assert closed != set(sockets[: len(closed)])
 
 
 def test_a_message_cannot_have_empty_frames_without_end(server):

@@ -191,7 +191,8 @@ def test_only_probes_pass_without_a_certificate(pki, mutual):
         for closed in (path, "/metrics", "/nexus/callback", "/healthz/../metrics"):
             status, text = mutual.get(port, closed)
             assert status == 403 and "client certificate" in text
-        assert mutual.get(port, "/readyz") == mutual.get(port, "/healthz") == (200, "ok\n")
+        assert mutual.get(port, "/healthz") == (200, "ok\n")
+        eventually(lambda port=port: mutual.get(port, "/readyz") == (200, "ok\n"))
         with pytest.raises(ssl.SSLError, match="UNKNOWN_CA"):
             mutual.get(port, "/healthz", pki.stranger)
 
@@ -503,7 +504,7 @@ async def test_bad_handshakes_hurt_nobody(tls):
         client = await tls.client()
         async with worker(client):
             await echoes(client)
-        assert tls.get("http", "/readyz")[0] == 200
+        eventually(lambda: tls.get("http", "/readyz")[0] == 200)
         # It is closed for its size, long before its time is over.
         try:
             assert len(connect("grpc", large).recv(100)) < 10

@@ -12,12 +12,14 @@ const sources = path.join(folder, 'src');
 // A package in TypeScript is read from its source, so it needs no build.
 const isTypeScript = existsSync(path.join(sources, 'index.ts'));
 const entry = isTypeScript ? path.join(sources, 'index.ts') : path.join(folder, manifest.types);
-const program = ts.createProgram([entry], { strict: true, module: ts.ModuleKind.NodeNext, lib: ['lib.es2023.d.ts'], types: ['node'] });
+const subpaths = Object.keys(manifest.exports).map((name) => path.join(sources, `${name}.ts`));
+const entries = [entry, ...subpaths.filter((file) => existsSync(file))];
+const program = ts.createProgram(entries, { strict: true, module: ts.ModuleKind.NodeNext, lib: ['lib.es2023.d.ts'], types: ['node'] });
 const checker = program.getTypeChecker();
 const index = program.getSourceFile(entry);
 
 const resolved = (symbol) => (symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol);
-const exported = checker.getExportsOfModule(checker.getSymbolAtLocation(index));
+const exported = entries.flatMap((file) => checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file))));
 const exportedTargets = new Set(exported.map(resolved));
 
 /** Whether this package declares a member, and lets programs use it. */

@@ -1,5 +1,5 @@
 """A real PostgreSQL in a temporary folder, on a free port of loopback. It ends with the test's process, also if that is
-killed. `crates/test-postgres` is the same for Rust."""
+killed. `test-crates/test-postgres` is the same for Rust."""
 
 import os
 import shutil

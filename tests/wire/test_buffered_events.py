@@ -3,7 +3,8 @@
 
 import commands as c
 import history
-from client import payloads
+import pytest
+from client import payloads, refused
 
 HEAD = """
     1 WorkflowExecutionStarted
@@ -191,3 +192,45 @@ def test_input_of_a_buffered_signal_is_kept(w):
         6 WorkflowTaskScheduled
     """
     )
+
+
+def close_as_small_sdk(w, task):
+    with refused("INVALID_ARGUMENT", "UnhandledCommand"):
+        w.complete(task, c.marker(), c.complete(), sdk_metadata={"sdk_name": "steadfast-workflows"})
+
+
+@pytest.mark.ours
+def test_the_small_sdk_keeps_the_markers_of_a_refused_close(w):
+    w.start()
+    task = w.poll()
+    w.signal("s")
+    close_as_small_sdk(w, task)
+    w.expect(
+        HEAD
+        + """
+        5 MarkerRecorded
+        6 WorkflowExecutionSignaled
+        7 WorkflowTaskScheduled
+    """
+    )
+    task = w.poll()
+    with refused("RESOURCE_EXHAUSTED", detail="any", contains="workflow is closing"):
+        w.signal("late")
+    w.complete(task, c.complete())
+
+
+@pytest.mark.ours
+def test_a_paused_run_of_the_small_sdk_keeps_its_markers_and_closes_later(w):
+    w.start()
+    task = w.poll()
+    w.call("PauseWorkflowExecution", workflow_id=w.id, identity="ops")
+    close_as_small_sdk(w, task)
+    w.expect(
+        HEAD
+        + """
+        5 MarkerRecorded
+        6 WorkflowExecutionPaused
+    """
+    )
+    w.call("UnpauseWorkflowExecution", workflow_id=w.id, identity="ops")
+    w.complete(w.poll(), c.complete())

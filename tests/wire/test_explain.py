@@ -8,15 +8,26 @@ from own_service import own
 pytestmark = pytest.mark.ours
 
 
+def unstalled(ask):
+    """Other tests can stall the shared store, and then each explanation says only that."""
+
+    def look():
+        answer = ask()
+        assert "REASON_SERVER_REFUSES_WRITES" not in answer.text, answer.text
+        return [answer]
+
+    [answer] = eventually(look)
+    assert answer.status == 200, answer.text
+    return answer.json
+
+
 def why(w):
-    answer = own("ExplainExecution", workflow_id=w.id)
-    assert answer.status == 200, answer.json
-    return answer.json["explanation"]
+    return unstalled(lambda: own("ExplainExecution", workflow_id=w.id))["explanation"]
 
 
 def summary(w):
     named = [{"workflowId": w.id}, {"workflowId": "there is none"}]
-    first, missing = own("SummarizeWorkflows", {"executions": named}).json["summaries"]
+    first, missing = unstalled(lambda: own("SummarizeWorkflows", {"executions": named}))["summaries"]
     assert missing == {}
     return first
 

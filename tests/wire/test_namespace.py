@@ -273,3 +273,15 @@ def test_there_is_one_cluster(client, fresh):
         wanted = {"state": "REPLICATION_STATE_HANDOVER"}
         patient(client, "UpdateNamespace", namespace=fresh, replication_config=wanted)
     assert described(client, fresh).replication_config.state == 1  # normal
+
+
+@pytest.mark.ours
+def test_the_small_sdk_learns_the_limits_of_a_history(client, fresh):
+    metadata = [("client-name", "steadfast-workflows")]
+    answer = client("DescribeNamespace", namespace=fresh, metadata=metadata)
+    assert dict(answer.namespace_info.data) == {
+        "k": "v",
+        "steadfast.keepsMarkersOfRefusedClose": "true",
+        "steadfast.historyCountLimit": "51200",
+        "steadfast.historySizeLimit": str(50 << 20),
+    }

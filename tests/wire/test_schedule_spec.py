@@ -122,17 +122,24 @@ def answer(client, spec, times):
         client("DeleteSchedule", schedule_id=schedule_id)
 
 
-# The times of the reference in the cases that differ, by their zone.
+# The times of the reference in the cases that differ, by the last line of their spec.
 REFERENCE_TIMES = {
-    "Europe/Berlin": ["2026-10-25T01:00:00Z", "2026-10-25T02:59:00Z"],
-    "Australia/Lord_Howe": ["2026-04-03T14:15:00Z", "2026-04-04T14:15:00Z", "2026-04-04T15:15:00Z", "2026-04-05T14:45:00Z"],
+    "zone Europe/Berlin": ["2026-10-25T01:00:00Z", "2026-10-25T02:59:00Z"],
+    "zone Australia/Lord_Howe": ["2026-04-03T14:15:00Z", "2026-04-04T14:15:00Z", "2026-04-04T15:15:00Z", "2026-04-05T14:45:00Z"],
+    "cron 0 9 * * 1-7": ["2027-01-02T09:00:00Z"],
+    "cron 0 9 * * SUN#1": ["2027-01-03T09:00:00Z", "2027-01-10T09:00:00Z"],
+    "cron 0 0 9 * * 7#2,tue,5#1 * # mixed": ["refused Year is not in range [2000-2100]"],
+    "cron 0 9 * * SUN#6": ["2027-01-03T09:00:00Z"],
+    "cron 0 9 * * SUN#L": ["2027-01-24T09:00:00Z", "2027-01-31T09:00:00Z"],
+    "cron 0 9 * * * # steadfast: month-end=day": ["2027-02-27T09:00:00Z", "2027-02-28T09:00:00Z"],
+    "cron TZ=Europe/Berlin 30 2 * * * # steadfast: clock-changes=once": ["2027-03-29T00:30:00Z"],
 }
 
 
 @pytest.mark.parametrize("spec, times, expected", [pytest.param(*case, id=f"line{number}") for number, *case in cases()])
 def test_times(client, spec, times, expected):
     if IS_REFERENCE and "differs" in spec:
-        expected = REFERENCE_TIMES[spec_of(spec)["timezone_name"]]
+        expected = REFERENCE_TIMES[spec[-1]]
     if expected and expected[0].startswith("refused "):
         message = "Invalid schedule spec: " + expected[0].removeprefix("refused ")
         with refused("INVALID_ARGUMENT", message):

@@ -10,10 +10,16 @@ pytestmark = pytest.mark.ours
 
 
 def test_describe_server():
-    server = own("DescribeServer").json
+    def describe():
+        server = own("DescribeServer").json
+        # Other tests can stall the shared server for longer than its probe waits. No other fault may show, even once.
+        assert not server.get("fault", "").endswith("does not answer"), server["fault"]
+        return server
+
+    server = eventually(describe)
     assert 0 < server["openShards"] <= server["shards"]
     assert int(server["memory"]) > 1 << 20
-    assert "fault" not in server and "faultTime" not in server
+    assert (server.get("fault"), server.get("faultTime")) == (None, None)
 
 
 def test_describe_cluster():

@@ -16,13 +16,13 @@ pytestmark = pytest.mark.ours
 WORDS = {"DURATION": "2h", "REASON": "'it is fixed'"}
 
 
-def advised(*about):
+def advised(*about, program="temporal"):
     """The commands in the answer, without the program's name."""
     answer = subprocess.run(
         [binary(), "why", *about, "--address", ADDRESS], capture_output=True, text=True, check=True
     )
     lines = [line.strip() for line in answer.stdout.splitlines()]
-    return [line.removeprefix("temporal ") for line in lines if line.startswith("temporal ")]
+    return [line.removeprefix(f"{program} ") for line in lines if line.startswith(f"{program} ")]
 
 
 def carry_out(command):
@@ -130,7 +130,6 @@ def test_a_workflow_that_does_not_end_is_terminated(w):
     assert w.status() == "TERMINATED"
 
 
-@pytest.mark.needs("temporal")
 def test_a_paused_schedule_continues(w):
     schedule = {
         "spec": {"interval": [{"interval": seconds(3600)}]},
@@ -139,8 +138,8 @@ def test_a_paused_schedule_continues(w):
     }
     del schedule["action"]["start_workflow"]["request_id"]
     w.call("CreateSchedule", schedule_id=w.id, schedule=schedule, request_id="r")
-    (unpause,) = advised("--schedule-id", w.id)
-    carry_out(unpause)
+    (unpause,) = advised("--schedule-id", w.id, program="steadfast")
+    subprocess.run([binary(), *shlex.split(unpause)], check=True)
     described = w.call("DescribeSchedule", schedule_id=w.id)
     assert not described.schedule.state.paused
     w.call("DeleteSchedule", schedule_id=w.id)

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-const recordings = "../../../crates/sdks/testdata/go"
+const recordings = "../../../crates/sdk-failures/testdata/go"
 
 // place is a line of the shop's code.
 type place struct {

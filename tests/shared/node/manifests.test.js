@@ -8,7 +8,7 @@ const { test } = require('node:test');
 const { preProcessFile } = require('typescript');
 
 const ROOT = join(__dirname, '../../..');
-const TEMPLATES = 'crates/server/templates/typescript';
+const TEMPLATES = 'crates/steadfast/templates/typescript';
 const read = (path) => readFileSync(join(ROOT, path), 'utf8');
 const readJson = (path) => JSON.parse(read(path));
 
@@ -45,12 +45,12 @@ for (const project of PROJECTS) {
   });
 }
 
-for (const file of ['package-lock.json', 'samples/package-lock.json']) {
+for (const file of ['package-lock.json', 'samples/package-lock.json', 'clients/workflows/test/nextjs/package-lock.json']) {
   test(`${file} has the native packages of all platforms, and names no registry`, () => {
     const { packages } = readJson(file);
     const locked = new Set(Object.keys(packages).map((path) => path.split('node_modules/').at(-1)));
     const optional = Object.values(packages).flatMap((entry) => Object.keys(entry.optionalDependencies ?? {}));
-    assert.ok(optional.includes('@swc/core-darwin-arm64'));
+    assert.ok(optional.some((name) => /swc.*-darwin-arm64/.test(name)));
     assert.deepEqual(optional.filter((name) => !locked.has(name)), []);
     assert.deepEqual(Object.values(packages).filter(({ resolved }) => resolved?.includes('://')), []);
   });

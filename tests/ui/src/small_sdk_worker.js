@@ -27,6 +27,22 @@ const workflows = [
   workflow('loop', async (ctx) => {
     for (const item of [1, 2]) await ctx.step('send', () => item);
   }),
+  workflow('review', async (ctx) => {
+    let approver;
+    ctx.on('approve', (name) => (approver = name));
+    ctx.query('status', () => (approver ? `approved by ${approver}` : 'in review'));
+    if (ctx.patched('ask-first')) await ctx.step('ask', () => 'asked');
+    await ctx.until(() => approver !== undefined, { timeout: '1d' });
+  }),
+  workflow('basket', (ctx) => ctx.child('order', { id: 'item', args: [1] })),
+  workflow('payroll', async (ctx) => {
+    const retry = { initialDelay: '1h', maxDelay: '1h' };
+    try {
+      await Promise.all(['Ada', 'Bo'].map((name) => ctx.step(`pay ${name}`, () => callBank(2), { retry })));
+    } finally {
+      await ctx.step('unlock', () => 'unlocked');
+    }
+  }),
 ];
 
 await serve({ address: process.env.STEADFAST_ADDRESS, namespace, taskQueue, workflows, onError: () => {} });

@@ -53,15 +53,34 @@ test('Schedules has all that recurs, with the next time of each', async () => {
   const functions = [{ id: 'shop-cleanup', triggers: [{ cron: yearly }], steps: { step: { runtime: { url } } } }];
   await post('/fn/register', { appName: 'shop', url, functions }, { 'x-inngest-env': s.namespace });
   const { page, close } = await open(s.path('schedules'));
-  for (const row of [/inventory\s+Cron workflow/, /shop-cleanup\s+Cron function/, /digest\s+Job scheduler of mail/]) {
-    await reloadUntil(page, '#recurring tr', new RegExp(`${row.source}\\s+0 6 1 7 \\*[^:]*08:00`));
+  for (const [id, kind] of [['inventory', 'cron workflow'], ['shop-cleanup', 'cron function'], ['digest', 'job scheduler of mail']]) {
+    await reloadUntil(page, `#schedules tr:has-text("${id}")`, new RegExp(`${kind}.*06:00.*08:00`, 's'));
   }
   await page.getByLabel('Part of an id').fill('CLEAN');
   await page.getByRole('button', { name: 'Find' }).click();
   await page.waitForURL(/CLEAN/);
-  await reloadUntil(page, '#recurring tr', /shop-cleanup/);
-  assert.equal(await page.locator('#recurring tbody tr').count(), 1);
+  await reloadUntil(page, '#schedules tr', /shop-cleanup/);
+  assert.equal(await page.locator('#schedules tr').count(), 1);
   await close();
   await checkPage(s.path('schedules'), 'schedules-of-all-kinds');
   await checkPage(s.path(), 'overview-of-all-kinds');
+});
+
+test('all kinds are paused together, and each has a page to which its origin leads', async () => {
+  const { page, close } = await open(s.path('schedules'));
+  await page.getByLabel('Select all').check();
+  await page.getByRole('button', { name: 'Pause…' }).click();
+  await page.getByRole('button', { name: 'Pause 3 schedules' }).click();
+  await page.waitForURL(/\/schedules$/);
+  for (const [origin, name] of [['workflows/inventory', '0 6 1 7 *'], ['functions/shop-cleanup', 'The last runs of its cron'], ['job-queues/mail/schedulers', 'digest']]) {
+    await page.goto(new URL(s.path(origin), page.url()).href);
+    await page.getByRole('link', { name }).click();
+    await page.getByText('None while it is paused').waitFor();
+  }
+  await page.getByRole('link', { name: 'Set…' }).click();
+  await page.getByLabel('Grace period').fill('90 min');
+  await page.getByRole('button', { name: 'Set the grace period' }).click();
+  await page.waitForURL(/schedulers\/digest$/);
+  assert.match(await text(page, '#about'), /Grace period\s+1 h 30 min/);
+  await close();
 });

@@ -30,6 +30,21 @@ test('a schedule takes the words of the pages, a zone in any letter case, and pa
   await close();
 });
 
+test('a new schedule runs once at clock changes, until a change chooses otherwise', async () => {
+  const { page, close } = await newSchedule('clocks', { When: '30 2 * * SUN#1 # bills' });
+  const comment = async () => (await s.describe('clocks')).schedule.spec.structuredCalendar[0].comment;
+  await page.waitForURL(/schedules\/clocks$/);
+  assert.match(await text(page), /first Sunday of the month at 02:30/);
+  assert.equal(await comment(), 'bills steadfast: clock-changes=once');
+  await page.goto(`${page.url()}/change`);
+  assert.equal(await page.getByLabel('When').inputValue(), '30 2 1-7 * 0 # bills');
+  await page.getByLabel('Clock changes').selectOption('follow');
+  await page.getByRole('button', { name: 'Save' }).click();
+  await page.waitForURL(/schedules\/clocks$/);
+  assert.equal(await comment(), 'bills steadfast: clock-changes=follow');
+  await close();
+});
+
 test('a cron of six fields shows both readings with their next times, and is saved as chosen', async () => {
   const { page, close } = await newSchedule('six', { When: '0 0 9 * * *' });
   const readings = await text(page, 'fieldset');

@@ -98,3 +98,19 @@ test('an operator retries, promotes, removes, pauses and adds', async () => {
   assert.deepEqual(await counts(), [252, 0, 1]);
   await close();
 });
+
+test('a log is followed live as plain text, also while it loses its first lines, until the job is terminated', async () => {
+  await work('logs', { id: 'dump' }, ['log', { line: '\u001b[32m<b>one</b>\u001b[0m' }]);
+  const { page, close } = await open(`${QUEUES}/logs/jobs/dump`);
+  await page.getByRole('link', { name: 'Follow' }).click();
+  await page.locator('#log[data-follow]').waitFor();
+  await call('logs', 'log', { id: 'dump', line: '<i>two</i>\n1%\r100%', keep: 1 });
+  const other = await page.context().newPage();
+  await other.goto(page.url().replace(/\/log$/, ''));
+  await other.getByRole('link', { name: 'Terminate…' }).click();
+  await other.getByRole('button', { name: 'Terminate' }).click();
+  await page.locator('#log:not([data-follow])').waitFor();
+  assert.equal(await page.locator('#log').textContent(), '<b>one</b>\n<i>two</i>\n100%\n');
+  assert.match(await text(page, '#head'), /Failed/);
+  await close();
+});

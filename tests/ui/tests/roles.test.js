@@ -29,9 +29,14 @@ const { endpoint } = await s.operator.createNexusEndpoint({ spec: { name: 'payme
 const AS_ADMIN = { authorization: `Bearer ${ADMIN_KEY}` };
 const addJob = (namespace, name) => fetch(`${server.http}/jobs/v1/${namespace}/mail/add`, { method: 'POST', body: JSON.stringify({ name }), headers: AS_ADMIN });
 await addJob(shop, SECRET);
+const cron = '0 0 29 2 *';
+await fetch(`${server.http}/jobs/v1/${shop}/mail/upsertScheduler`, { method: 'POST', body: JSON.stringify({ id: 'digest', pattern: cron, job: {} }), headers: AS_ADMIN });
+await s.service.startWorkflowExecution({
+  namespace: shop, workflowId: 'leap', workflowType: { name: SECRET }, taskQueue: { name: 'q' }, requestId: randomUUID(), cronSchedule: cron,
+});
 const api = async (path, body) => (await fetch(`${server.http}/api/v1/namespaces/${shop}/${path}`, { method: body && 'POST', body: JSON.stringify(body), headers: AS_ADMIN })).json();
 const url = 'http://127.0.0.1:1/';
-const functions = [{ id: 'f', triggers: [{ event: SECRET }], steps: { step: { runtime: { url } } } }];
+const functions = [{ id: 'f', triggers: [{ event: SECRET }, { cron }], steps: { step: { runtime: { url } } } }];
 const headers = { ...AS_ADMIN, 'x-inngest-env': shop };
 await fetch(`${server.http}/fn/register`, { method: 'POST', body: JSON.stringify({ appName: 'app', url, functions }), headers });
 const [eventId] = (await api('events', { json: JSON.stringify({ name: SECRET }) })).ids;
@@ -42,6 +47,8 @@ await server.user('spare', `${shop}:read`);
 /// The values of placeholders, by the part of the address before them.
 const VALUES = {
   'namespaces/{namespace}': shop,
+  'cron-workflows/{id}': 'leap',
+  'schedulers/{id}': 'digest',
   'workflows/{id}/{run_id}': `order/${runId}`,
   'workflows/{id}': 'order',
   'activities/{id}/{run_id}': `job/${jobRunId}`,

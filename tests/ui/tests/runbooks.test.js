@@ -53,7 +53,7 @@ test('a schedule whose run has failed leads to a runbook', async () => {
   await s.schedule('stock', { interval: [{ interval: { seconds: 86_400 } }] });
   await s.service.patchSchedule({ namespace: s.namespace, scheduleId: 'stock', patch: { triggerImmediately: {} } });
   await s.work(fail('out of stock'), 'stock');
-  assert.equal(await runbookOf(s.path('schedules', 'stock'), '#answer'), 'Stuck workflow');
+  assert.equal(await runbookOf(s.path('schedules', 'stock'), '#answer'), 'Failing or overdue schedule');
 });
 
 test('what is fine has no link to a runbook', async () => {

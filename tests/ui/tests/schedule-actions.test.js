@@ -90,10 +90,14 @@ test('a run can be started now; a failed one is said', async () => {
   await s.schedule('failing', { ...EVERY_15, startTime: { seconds: Math.floor(Date.now() / 1000) + 3600 } }, { queue: 'failing' });
   const { page, close } = await open(s.path('schedules', 'failing'));
   await page.getByRole('button', { name: 'Run now' }).click();
-  await page.locator('#runs').getByText('Stuck').first().waitFor();
+  await reloadUntil(page, '#runs', /Stuck/);
+  // The overlap policy would drop a second run.
+  await page.getByRole('button', { name: 'Run now' }).click();
+  await page.getByRole('alert').waitFor();
+  await page.getByRole('link', { name: 'Back' }).click();
   await s.work(fail('disk full'), 'failing');
-  await reloadUntil(page, 'main .row:has(h1)', /last run failed/);
-  assert.match(await text(page, '#runs'), /Failed/);
+  await reloadUntil(page, 'main .row:has(h1)', /Failing/);
+  assert.match(await text(page, '#runs'), /Failed.*disk full/s);
   await close();
 });
 

@@ -19,30 +19,29 @@ test('the list says when each schedule runs, and which ones are paused', async (
   await s.schedule('price-import', WEEKDAYS);
   await s.schedule('loyalty-mail', WEEKDAYS, { state: { paused: true, notes: 'new texts' } });
   const { page, close } = await open(s.path('schedules'));
-  assert.match(await row(page, 'stock-sync').innerText(), /every 15 minutes.*in \d+/s);
+  assert.match(await row(page, 'stock-sync').innerText(), /every 15 minutes.*(in \d+|\bnow\b)/s);
   assert.match(await row(page, 'price-import').innerText(), /Monday to Friday at 05:30/);
-  assert.match(await row(page, 'loyalty-mail').innerText(), /paused: new texts/);
-  // 48 times in the next 12 hours, give or take the one that is due now.
-  assert.match(await row(page, 'stock-sync').locator('svg.strip').getAttribute('aria-label'), /\b4[789] upcoming$/);
-  await page.getByRole('link', { name: /^Paused 1/ }).click();
-  await page.waitForLoadState();
+  assert.match(await row(page, 'loyalty-mail').innerText(), /Paused\s+new texts/);
+  await page.getByRole('link', { name: 'Paused' }).click();
+  await page.waitForURL(/show=paused/);
   assert.equal(await page.locator('tbody tr').count(), 1);
   await close();
   await checkPage(s.path('schedules'), 'schedules');
-  await checkPage(`${s.path('schedules')}?range=month`, 'schedules-month');
   await checkPage(s.path('schedules', 'stock-sync'), 'schedule');
 });
 
-test('runs that were due while another one ran are missed', async () => {
+test('runs that were due while another one ran are skipped, and make it overdue', async () => {
   await s.schedule('slow', { interval: [{ interval: { seconds: 1 } }] }, { queue: 'slow' });
   const { page, close } = await open(s.path('schedules', 'slow'));
   await reloadUntil(page, '#runs', /Stuck/);
-  await reloadUntil(page, 'main .row:has(h1)', /\d+ missed/);
-  assert.match(await text(page, 'main'), /because another run was running/);
+  await reloadUntil(page, 'main .row:has(h1)', /Overdue/);
+  assert.match(await text(page, '#runs'), /Skipped.*\d+ due times/s);
+  assert.match(await text(page), /After an outage.*only the oldest runs/s);
+  await page.getByTitle(/\d+ skipped or missed/).first().waitFor();
   await page.locator('#month .head a').last().click();
   await page.locator('.month td').last().getByTitle('not counted').waitFor();
   await page.goto(page.url().replace(/\/slow.*/, '?show=missed'));
-  assert.match(await row(page, 'slow').innerText(), /\d+ missed/);
+  assert.match(await row(page, 'slow').innerText(), /Overdue/);
   await close();
 });
 

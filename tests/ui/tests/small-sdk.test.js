@@ -18,7 +18,7 @@ let client;
 
 before(async () => {
   s = await space('small-sdk');
-  client = connect({ address: ADDRESS, namespace: s.namespace, taskQueue: 'orders', patience: PATIENCE_MS });
+  client = connect({ address: ADDRESS, namespace: s.namespace, taskQueue: 'orders', connectTimeout: PATIENCE_MS });
   startWorker('orders');
 });
 after(async () => {
@@ -38,7 +38,7 @@ const start = (type, id, options) => client.start(type, { id, taskTimeout: PATIE
 
 /// Starts a workflow on a task queue that has a worker of its own, and returns that worker.
 async function startAlone(type, id, options) {
-  const own = connect({ address: ADDRESS, namespace: s.namespace, taskQueue: id, patience: PATIENCE_MS });
+  const own = connect({ address: ADDRESS, namespace: s.namespace, taskQueue: id, connectTimeout: PATIENCE_MS });
   await own.start(type, { id, taskTimeout: PATIENCE_MS, ...options });
   own.close();
   return startWorker(id);
@@ -118,7 +118,54 @@ describe('the small SDK', { concurrency: true }, () => {
     await new Promise((resolve) => worker.once('exit', resolve).kill('SIGKILL'));
     startWorker('changed', 'changed');
     await client.handle('changed').signal('approve', true);
-    assert.match(await why('changed', /the difference is about ask and notify/), /Restore the order.*This SDK has no patches/);
+    assert.match(await why('changed', /the difference is about ask and notify/), /Restore the order.*ctx\.patched/);
+  });
+
+  test('a misspelt signal is named while the run waits and after its end, and the forms reach its handlers', async () => {
+    await start('review', 'misspelt');
+    await why('misspelt', /Nothing is wrong\. It is waiting for a condition in its code, and handles the signal approve/);
+    await client.handle('misspelt').signal('aprove', 'Ada');
+    const unread = /It has received the signal aprove, which its code has not read/;
+    assert.doesNotMatch(await why('misspelt', unread), /Nothing is wrong/);
+
+    const { page, close } = await open(s.path('workflows', 'misspelt'));
+    await reloadUntil(page, '#answer', unread);
+    assert.match(await text(page, '#state'), /waiting with a warning/);
+    assert.deepEqual(await rows(page), ['Workflow code', 'ask', 'Condition timeout', 'aprove']);
+    assert.match(await text(page, '#history'), /patch ask-first/);
+    await checkLayout(page, 'small-sdk-unread');
+
+    await page.locator('#answer a.btn[href*="name=approve"]').click();
+    await page.locator('textarea[name=input]').fill('"Ada"');
+    await page.getByRole('button', { name: 'Send signal' }).click();
+    await page.locator('#steps').waitFor();
+    const warning = /Completed after .* Its worker has recorded a warning: .*aprove/;
+    await why('misspelt', warning);
+    await reloadUntil(page, '#answer', warning);
+    await checkLayout(page, 'small-sdk-warning');
+
+    await page.getByRole('link', { name: 'status', exact: true }).click();
+    assert.equal(await text(page, '#answer pre'), 'approved by Ada');
+    await close();
+  });
+
+  test('steps that fail together each have their next attempt, and a cancellation adds no noise', async () => {
+    await start('payroll', 'together');
+    await why('together', /pay Bo has failed with 503 from the bank\. That was attempt 1 of \d+; the next one begins at/);
+    await client.handle('together').cancel();
+    await why('together', /Canceled after/);
+
+    const { page, close } = await open(s.path('workflows', 'together'));
+    assert.deepEqual(await rows(page), ['Workflow code', 'pay Ada', 'pay Bo', 'unlock']);
+    assert.match(await text(page, '#steps'), /pay Ada\s+canceled.*pay Bo\s+canceled/s);
+    assert.doesNotMatch(await text(page, '#history'), /steadfast-/);
+    await checkLayout(page, 'small-sdk-canceled');
+    await close();
+  });
+
+  test('a run that its child has failed names the child and the first error', async () => {
+    await start('basket', 'parent');
+    assert.match(await why('parent', /Its child item failed with RangeError: no route to the bank/), /workflow reset .*--event-id/);
   });
 
   test('a missing workflow and two steps with one name get their own advice', async () => {

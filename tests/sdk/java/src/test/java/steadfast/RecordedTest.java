@@ -24,7 +24,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * With RECORD=1, these tests write the recordings anew.
  */
 class RecordedTest {
-  private static final Path FOLDER = Path.of("../../../crates/sdks/testdata/java");
+  private static final Path FOLDER = Path.of("../../../crates/sdk-failures/testdata/java");
 
   @ParameterizedTest
   @MethodSource("steadfast.Situation#all")
