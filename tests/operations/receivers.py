@@ -19,6 +19,8 @@ class Webhook:
     def __init__(self, statuses=(), hangs=False):
         self.requests, self.messages = [], []
         self.closing = threading.Event()
+        self.may_answer = threading.Event()
+        self.may_answer.set()
         statuses, webhook = list(statuses), self
 
         class Handler(BaseHTTPRequestHandler):
@@ -28,6 +30,7 @@ class Webhook:
                 if hangs:
                     webhook.closing.wait()
                     return
+                webhook.may_answer.wait(PATIENCE)
                 status = statuses.pop(0) if statuses else 200
                 self.send_response(status)
                 self.end_headers()

@@ -4,6 +4,7 @@ import base64
 import hashlib
 import hmac
 import resource
+import socket
 import subprocess
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
@@ -16,6 +17,7 @@ from client import PATIENCE, TASK_TIMEOUT, application_failure, eventually, refu
 from commands import activity, complete, fail
 from receivers import Smtp, Webhook
 from scene import Scene
+from windows import Window
 
 # The disk of the machine that runs the tests may be almost full.
 QUICK = ["--alert-after", "200ms", "--alert-disk-free", "0"]
@@ -46,6 +48,12 @@ def serve(stack, hook, tmp_path):
 def run(*arguments, **env):
     command = [own_server.binary(), *arguments]
     return subprocess.run(command, env=env, capture_output=True, text=True, timeout=PATIENCE)
+
+
+def is_closed(address):
+    host, port = address.rsplit(":", 1)
+    with socket.socket() as probe:
+        return probe.connect_ex((host, int(port))) != 0
 
 
 def nondeterministic(server):
@@ -170,6 +178,25 @@ def test_a_restart_neither_repeats_nor_forgets(serve, hook):
     assert not hook.alerts("Nondeterminism", "resolved")
     server.client("TerminateWorkflowExecution", workflow_execution={"workflow_id": w.id})
     hook.wait_for("Nondeterminism", "resolved")
+
+
+def test_a_stop_during_a_delivery_does_not_repeat_it(serve, hook):
+    server = serve("--alert-ignore", "NoWorker", "--log-level", "info")
+    hook.may_answer.clear()
+    nondeterministic(server)
+    eventually(lambda: hook.requests)
+    window = Window(1, "the delivery")
+    server.child.terminate()
+    eventually(lambda: is_closed(server.address), every=0.01)
+    hook.may_answer.set()
+    assert server.child.wait(PATIENCE) == 0
+    if "an alert is delivered" not in server.log():
+        window.check()
+
+    server = serve("--alert-ignore", "NoWorker", after=server)
+    failed(server, "afterwards")
+    hook.wait_for("Failed")
+    assert sum(b"Nondeterminism" in request.body for request in hook.requests) == 1
 
 
 def test_many_failures_are_folded_and_hold_up_no_other_alert(serve, hook):

@@ -21,7 +21,7 @@ use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::Instant;
 use tonic::Status;
 
-use crate::alerts::AlertLeader;
+use crate::alerts::{self, AlertLeader};
 use crate::cold_store::ColdOptions;
 use crate::options::{Extras, Options, StartError};
 use crate::peer_requests;
@@ -47,6 +47,8 @@ pub struct Server {
     exporter: Option<Exporter>,
     cluster: Option<Cluster>,
     alert_leader: AlertLeader,
+    /// It ends before the store closes.
+    alert_sender: Option<JoinHandle<()>>,
     is_stopping: bool,
 }
 
@@ -118,7 +120,11 @@ impl Server {
         frontend.serve_stream_service();
         background.keep_fresh(&frontend, options.settings.drainage);
         background.call_apps(&frontend, handed.function_offers, mem::take(&mut options.app_urls));
-        let alert_leader = background.send_alerts(&frontend, options.alerts.take());
+        let alert_leader = AlertLeader::default();
+        let alert_sender = options
+            .alerts
+            .take()
+            .map(|alerts| start::send_alerts(&frontend, alerts, alert_leader.clone()));
         batch_driver::serve(&frontend, handed.batch_operations);
         let cluster = match frontend.node.peers.clone() {
             Some(peers) => {
@@ -144,6 +150,7 @@ impl Server {
             exporter,
             cluster,
             alert_leader,
+            alert_sender,
             is_stopping: false,
         };
         match start::finish(&server.frontend, options.access.as_ref()).await {
@@ -200,6 +207,7 @@ impl Server {
         let statistics_writer = self.statistics_writer.clone();
         let exporter = self.exporter.take();
         let alert_leader = self.alert_leader.clone();
+        let alert_sender = self.alert_sender.take();
         self.runtime.spawn(async move {
             let node = &frontend.node;
             if let Some(cluster) = &cluster {
@@ -220,6 +228,9 @@ impl Server {
                 log.flush();
             }
             node.drain().await;
+            if let Some(task) = alert_sender {
+                alerts::finish(task).await;
+            }
             statistics_writer.abort();
             node.close().await;
             if let Some(cluster) = cluster {

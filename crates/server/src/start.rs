@@ -210,25 +210,23 @@ impl Background {
             }));
         }
     }
+}
 
-    /// The result says whether this node is the one that sends the alerts of its cluster.
-    pub(crate) fn send_alerts(
-        &mut self,
-        frontend: &Arc<Frontend>,
-        options: Option<AlertOptions>,
-    ) -> alerts::AlertLeader {
-        let leader = alerts::AlertLeader::default();
-        let Some(AlertOptions(mut options)) = options else { return leader };
-        // Nobody can follow a link to 0.0.0.0.
-        let address = frontend.addresses.ui.filter(|address| !address.ip().is_unspecified());
-        options.ui_url =
-            options.ui_url.or(address.map(|address| tls::origin(frontend.tls.as_deref(), address)));
-        let (frontend, options, own) = (frontend.clone(), Arc::new(options), leader.clone());
-        self.0.push(restarting("send alerts", move || {
-            alerts::run(frontend.clone(), options.clone(), own.clone())
-        }));
-        leader
-    }
+/// Starts the task that sends alerts, until the server stops.
+pub(crate) fn send_alerts(
+    frontend: &Arc<Frontend>,
+    AlertOptions(mut options): AlertOptions,
+    leader: alerts::AlertLeader,
+) -> JoinHandle<()> {
+    // Nobody can follow a link to 0.0.0.0.
+    let address = frontend.addresses.ui.filter(|address| !address.ip().is_unspecified());
+    options.ui_url =
+        options.ui_url.or(address.map(|address| tls::origin(frontend.tls.as_deref(), address)));
+    let frontend = frontend.clone();
+    let options = Arc::new(options);
+    restarting("send alerts", move || {
+        alerts::run(frontend.clone(), options.clone(), leader.clone())
+    })
 }
 
 /// The steps that need a running server. Returns the first admin, if this start has created it.

@@ -20,7 +20,6 @@ mod search;
 mod tracker;
 mod webhook;
 
-use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,8 +29,10 @@ use base::sync::{Mutex, lock};
 use clock::{Clock as _, SystemClock};
 use futures_util::future::{join, join_all};
 pub use lettre::message::Mailbox;
+use node::peers::Peers;
 use store::StoreError;
 use tokio::sync::{Notify, watch};
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
@@ -52,7 +53,7 @@ use self::tracker::{News, Tracker};
 const NOTE: &str = "alerts";
 /// How long the start waits for that note.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a node that no longer leads waits for its deliveries, and then for its note.
+/// How long a node that stops, or no longer leads, waits for its deliveries, and then for its note.
 const FINISH_TIME: Duration = Duration::from_secs(1);
 /// The pause after a failed delivery or write: the first one, and the longest.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5 * 60));
@@ -95,38 +96,70 @@ impl AlertSettings {
     }
 }
 
-/// Reports problems until the server stops. In a cluster, it only does so while this node is the leader.
+/// Reports problems and pings monitors until the server stops.
 pub(crate) async fn run(frontend: Arc<Frontend>, options: Arc<AlertSettings>, leader: AlertLeader) {
-    let (mut in_server, interval) = (InServer::default(), options.timing.interval());
-    let take_turns = async {
-        let Some(peers) = frontend.node.peers.as_deref() else {
-            return send_until(pending(), &frontend, &options, &mut in_server).await;
-        };
-        loop {
-            leader.end();
-            let search = async {
-                let (thresholds, window) = (options.thresholds, options.timing.window());
-                loop {
-                    leader.found(&in_server.search(&frontend, thresholds, window).await);
-                    sleep(interval).await;
-                }
-            };
-            tokio::select! {
-                biased;
-                () = until_turn_is(true, peers, interval) => {}
-                () = search => {}
+    let alerts = async {
+        if options.receivers.is_empty() {
+            return;
+        }
+        match frontend.node.peers.as_deref() {
+            None => {
+                let mut in_server = InServer::default();
+                send_until(stopped(&frontend), &frontend, &options, &mut in_server).await;
             }
-            leader.begin(peers).await;
-            tracing::info!("this node sends the alerts of the cluster now");
-            let end = until_turn_is(false, peers, interval);
-            send_until(end, &frontend, &options, &mut in_server).await;
+            // The hand-over ends this node's turn before the server stops.
+            Some(peers) => tokio::select! {
+                () = stopped(&frontend) => {}
+                () = send_as_leader(&frontend, &options, &leader, peers) => {}
+            },
         }
     };
-    let mut stopping = frontend.stopping.clone();
-    tokio::select! {
-        _ = stopping.wait_for(|stopping| *stopping) => {}
-        () = take_turns, if !options.receivers.is_empty() => {}
-        () = ping::ping_all(&frontend, &options.monitors), if !options.monitors.is_empty() => {}
+    let pings = async {
+        tokio::select! {
+            () = stopped(&frontend) => {}
+            () = ping::ping_all(&frontend, &options.monitors), if !options.monitors.is_empty() => {}
+        }
+    };
+    join(alerts, pings).await;
+}
+
+/// Lets the task of [`run`] store what it has delivered, so that the next start does not repeat it.
+pub(crate) async fn finish(mut task: JoinHandle<()>) {
+    let _ = timeout(2 * FINISH_TIME, &mut task).await;
+    task.abort();
+}
+
+async fn stopped(frontend: &Frontend) {
+    // An error means that the server is gone.
+    let _ = frontend.stopping.clone().wait_for(|stopping| *stopping).await;
+}
+
+/// Sends the alerts of a cluster whenever this node is the leader. Otherwise it keeps its own problems for the leader.
+async fn send_as_leader(
+    frontend: &Arc<Frontend>,
+    options: &AlertSettings,
+    leader: &AlertLeader,
+    peers: &Peers,
+) {
+    let mut in_server = InServer::default();
+    let AlertSettings { timing, thresholds, .. } = *options;
+    loop {
+        leader.end();
+        let search = async {
+            loop {
+                leader.found(&in_server.search(frontend, thresholds, timing.window()).await);
+                sleep(timing.interval()).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = until_turn_is(true, peers, timing.interval()) => {}
+            () = search => {}
+        }
+        leader.begin(peers).await;
+        tracing::info!("this node sends the alerts of the cluster now");
+        let end = until_turn_is(false, peers, timing.interval());
+        send_until(end, frontend, options, &mut in_server).await;
     }
 }
 
