@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Credential, Grant, Place, Principal, Role};
+use base::backoff::Backoff;
 use bytes::Bytes;
 use engine::routing::matching::{Rank, Steal};
 use node::peers::{Kind, PeerRequest, Peers, TransportError, id_of};
@@ -27,8 +28,8 @@ use super::call::{Caller, Forwarded, Metadata};
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// The caller should get the error before its deadline.
 const MARGIN: Duration = Duration::from_secs(1);
-/// Between two attempts, unless the view changes: the first pause, and the longest.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(320));
+/// Between two attempts, unless the view changes.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(320));
 
 #[derive(Clone, PartialEq, Message)]
 pub struct ForwardedCall {
@@ -144,7 +145,8 @@ impl Forwarding<'_> {
         });
         // Only the pauses count. A long poll may have waited at the owner for a minute before its shard moves.
         let mut wait_left = WAIT_MAX;
-        let (mut pause, mut changes) = (PAUSE.0, self.peers.changes());
+        let mut backoff = BACKOFF;
+        let mut changes = self.peers.changes();
         loop {
             match error.redirect.as_deref().copied() {
                 None => return Err(error),
@@ -171,14 +173,17 @@ impl Forwarding<'_> {
                     if left.is_zero() {
                         return Err(WireError::unavailable(why.to_string()));
                     }
+                    let pause = backoff.next_pause();
                     let has_changed = timeout(left.min(pause), changes.next()).await.is_ok();
                     wait_left = wait_left.saturating_sub(now.elapsed());
                     // The announcement of a move may have been lost.
-                    if pause * 2 == PAUSE.1 {
+                    if pause * 2 == BACKOFF.max() {
                         drop(self.peers.membership.look());
                     }
                     // A new owner opens its shards a moment after the view shows it.
-                    pause = if has_changed { PAUSE.0 } else { PAUSE.1.min(pause * 2) };
+                    if has_changed {
+                        backoff = BACKOFF;
+                    }
                 }
             }
             match again().await {

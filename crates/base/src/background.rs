@@ -11,11 +11,13 @@ use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-/// The pause before a task starts again: the first one, and the longest.
-const PAUSE: (Duration, Duration) = if cfg!(test) {
-    (Duration::ZERO, Duration::ZERO)
+use crate::backoff::Backoff;
+
+/// The pause before a task starts again.
+const BACKOFF: Backoff = if cfg!(test) {
+    Backoff::new(Duration::ZERO, Duration::ZERO)
 } else {
-    (Duration::from_secs(1), Duration::from_secs(60))
+    Backoff::new(Duration::from_secs(1), Duration::from_secs(60))
 };
 
 /// Runs a task, and starts it again after a panic. A task that returns is not started again.
@@ -27,19 +29,19 @@ where
     T: Future<Output = ()> + Send,
 {
     spawn(async move {
-        let mut pause = PAUSE.0;
+        let mut backoff = BACKOFF;
         loop {
             let run = AssertUnwindSafe(async { begin().await });
             if run.catch_unwind().await.is_ok() {
                 return;
             }
+            let pause = backoff.next_pause();
             tracing::error!(
                 task = name,
                 ?pause,
                 "a background task panicked and starts again after a pause"
             );
             tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(PAUSE.1);
         }
     })
 }

@@ -1,8 +1,9 @@
-//! Small tools that all parts of the server use: background tasks, digests, secrets, fair queues and limits for memory.
+//! Small tools that all parts of the server use: background tasks, backoff, digests, secrets, fair queues and limits for memory.
 //!
 //! May use `proto` and `text`. It knows no rule, no store and no socket.
 
 pub mod background;
+pub mod backoff;
 pub mod descriptors;
 pub mod digest;
 pub mod fair_queue;

@@ -10,7 +10,7 @@ use rpc::error::WireError;
 use tokio::sync::Mutex;
 use tokio::time::Interval;
 
-use super::journal::{Journal, RETRY_FIRST, RETRY_MAX, pace};
+use super::journal::{BACKOFF, Journal, pace};
 use crate::bulk::{Calls, Effect, Selection};
 
 /// The jobs on a page share a commit, and the workers of their queue wait for it.
@@ -126,7 +126,7 @@ impl Driver {
 
     /// Tries again as long as a limit or an outage is in the way. `None` if the action is stopped before.
     async fn change_run(&self, id: &str) -> Option<Effect> {
-        let mut wait = RETRY_FIRST;
+        let mut backoff = BACKOFF;
         loop {
             self.pace.lock().await.tick().await;
             if self.journal.progress().await.is_ok_and(|progress| progress.is_stopping()) {
@@ -136,8 +136,7 @@ impl Driver {
                 Ok(effect) => return Some(effect),
                 Err(error) => tracing::debug!(id, error = error.message, "a bulk action waits"),
             }
-            tokio::time::sleep(wait).await;
-            wait = (wait * 2).min(RETRY_MAX);
+            backoff.sleep().await;
         }
     }
 }

@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use engine::Namespace;
 use engine::execution::{Execution, Kind};
 use engine::workflows::batch::{ChangeKind, Input, Outcome, Progress, outcome};
@@ -13,8 +14,7 @@ use uuid::Uuid;
 
 use crate::Frontend;
 
-pub(super) const RETRY_FIRST: Duration = Duration::from_millis(50);
-pub(super) const RETRY_MAX: Duration = Duration::from_secs(5);
+pub(super) const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 pub(super) struct Journal {
     pub(super) frontend: Arc<Frontend>,
@@ -57,7 +57,7 @@ impl Journal {
                 Err(error) if outcome(error.code as i32) == Outcome::Again => {
                     let (id, error) = (&*self.id, error.message);
                     tracing::warn!(id, error, "a batch operation pauses after an error");
-                    tokio::time::sleep(RETRY_MAX).await;
+                    tokio::time::sleep(BACKOFF.max()).await;
                 }
                 Err(error) => {
                     self.record(vec![ChangeKind::Failed(error.message)]).await;
@@ -87,7 +87,7 @@ impl Journal {
                 return false;
             }
             tracing::warn!(%error, "the progress of a batch operation is not recorded yet");
-            tokio::time::sleep(RETRY_MAX).await;
+            tokio::time::sleep(BACKOFF.max()).await;
         }
         true
     }

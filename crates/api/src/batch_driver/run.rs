@@ -32,7 +32,7 @@ use tokio::time::{Instant, Interval};
 use tonic::Code;
 
 use super::bulk;
-use super::journal::{Journal, RETRY_FIRST, RETRY_MAX, pace, progress};
+use super::journal::{BACKOFF, Journal, pace, progress};
 use crate::activity::reset_activity::RETRIER;
 use crate::{Caller, Frontend, Metadata, WORKFLOW_SERVICE};
 
@@ -45,14 +45,13 @@ const ATTEMPTS_MAX: u32 = 50;
 pub(super) async fn run(frontend: Arc<Frontend>, key: ExecutionKey) {
     let mut stopping = frontend.stopping.clone();
     let until_closed = async {
-        let mut wait = RETRY_FIRST;
+        let mut backoff = BACKOFF;
         loop {
             match drive(&frontend, &key).await {
                 // If the operation is still in memory when the store works again, its shard asks for no other driver.
-                Err(CallError::Unavailable(_)) => tokio::time::sleep(wait).await,
+                Err(CallError::Unavailable(_)) => backoff.sleep().await,
                 closed => return closed,
             }
-            wait = (wait * 2).min(RETRY_MAX);
         }
     };
     let closed = tokio::select! {
@@ -221,7 +220,7 @@ impl Driver {
 
     /// Calls the API for one target, and again while the target is busy or unavailable.
     async fn retry(&self, target: &Target) {
-        let mut wait = RETRY_FIRST;
+        let mut backoff = BACKOFF;
         for attempt in 1.. {
             self.pace.lock().await.tick().await;
             let result = self.call_for(target).await.unwrap_or_else(|error| {
@@ -229,8 +228,7 @@ impl Driver {
                 outcome(error.code as i32)
             });
             if result == Outcome::Again && attempt < ATTEMPTS_MAX {
-                tokio::time::sleep(wait).await;
-                wait = (wait * 2).min(RETRY_MAX);
+                backoff.sleep().await;
                 continue;
             }
             let mut page = self.page.lock().await;

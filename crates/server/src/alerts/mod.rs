@@ -25,6 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::Frontend;
+use base::backoff::Backoff;
 use base::sync::{Mutex, lock};
 use clock::{Clock as _, SystemClock};
 use futures_util::future::{join, join_all};
@@ -55,8 +56,8 @@ const NOTE: &str = "alerts";
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a node that stops, or no longer leads, waits for its deliveries, and then for its note.
 const FINISH_TIME: Duration = Duration::from_secs(1);
-/// The pause after a failed delivery or write: the first one, and the longest.
-const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5 * 60));
+/// The pause after a failed delivery.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(5 * 60));
 /// After a search, the server pauses for the search's duration times this factor, but at most half of `--alert-after`.
 const PAUSE_PER_SEARCH: u32 = 100;
 
@@ -262,7 +263,8 @@ impl Alerts<'_> {
 
     async fn deliver(&self, receiver: &Receiver, mut observed: watch::Receiver<()>) {
         let (timing, clock) = (self.options.timing, &self.frontend.node.clock);
-        let (mut failed, mut pause) = (None::<Message>, BACKOFF.0);
+        let mut failed = None::<Message>;
+        let mut backoff = BACKOFF;
         while observed.changed().await.is_ok() {
             let time = clock.now();
             let Some(news) = lock(&self.tracker).news(&receiver.key, time, timing) else {
@@ -283,14 +285,14 @@ impl Alerts<'_> {
                         timing,
                     );
                     self.must_store.notify_one();
-                    pause = BACKOFF.0;
+                    backoff = BACKOFF;
                 }
                 Err(error) => {
                     let error = error.to_string();
+                    let pause = backoff.next_pause();
                     tracing::warn!(%receiver, error, ?pause, "an alert is not delivered yet");
                     failed = Some(message);
                     sleep(pause).await;
-                    pause = (pause * 2).min(BACKOFF.1);
                 }
             }
         }

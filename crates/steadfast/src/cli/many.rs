@@ -4,6 +4,7 @@ use std::io::{IsTerminal as _, stderr, stdin};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use base::backoff::Backoff;
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{
     BulkAction, BulkTarget, DescribeBulkActionRequest, PreviewBulkActionRequest,
@@ -29,8 +30,8 @@ use crate::config::work::BatchCommand;
 
 /// The exit code after Ctrl-C, as shells have it.
 const INTERRUPTED: u8 = 130;
-/// The first and the longest pause between two polls of the progress.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(250));
+/// The pause between two polls of the progress.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(250));
 /// The action survives a restart of the server, so the command waits for that.
 const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -296,13 +297,13 @@ async fn watch(
 
 /// Waits for the end, and completes the report.
 async fn follow(session: &Session<'_>, report: &mut Report) -> Result<(), String> {
-    let (bar, mut pause) = (Bar::new(), PAUSES.0);
+    let bar = Bar::new();
+    let mut backoff = BACKOFF;
     while report.state == State::Running {
         let failed = (report.failed > 0).then(|| format!(", {} failed", number(report.failed)));
         let doing = forms(report.verb).1;
         bar.count(doing, report.done + report.failed, report.count, &failed.unwrap_or_default());
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(PAUSES.1);
+        backoff.sleep().await;
         let found = describe(session, &report.id).await?;
         (report.done, report.failed) =
             (found.complete_operation_count, found.failure_operation_count);
@@ -338,7 +339,7 @@ async fn describe(
             Err(status) if client::is_answer(&status) => {
                 return Err(refusal(session, id, &status).await);
             }
-            Err(_) if began.elapsed() < OUTAGE_TIMEOUT => tokio::time::sleep(PAUSES.1).await,
+            Err(_) if began.elapsed() < OUTAGE_TIMEOUT => tokio::time::sleep(BACKOFF.max()).await,
             Err(status) => {
                 let watch = session.command("batch watch", &[id], &[]).unwrap_or_default();
                 return Err(format!(

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use bytes::Bytes;
 use client::Client;
 use prost::Message as _;
@@ -18,7 +19,7 @@ use crate::error::MoveError;
 
 /// How long a call is repeated while the server is away or limits the rate.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
-const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
 /// How long a workflow task may stay with its worker. The task of a worker that has stopped times out after 10 s by default.
 const TASK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -80,7 +81,8 @@ impl Source {
         &self,
         request: R,
     ) -> Result<Option<R::Response>, Failure> {
-        let (until, mut pause) = (Instant::now() + RETRY_TIMEOUT, PAUSES.0);
+        let until = Instant::now() + RETRY_TIMEOUT;
+        let mut backoff = BACKOFF;
         loop {
             let status = match self.client.call(request.clone()).await {
                 Ok(response) => return Ok(Some(response)),
@@ -102,8 +104,7 @@ impl Source {
             if Instant::now() >= until {
                 return Err(MoveError::Temporal(text()).into());
             }
-            sleep(pause).await;
-            pause = (2 * pause).min(PAUSES.1);
+            backoff.sleep().await;
         }
     }
 

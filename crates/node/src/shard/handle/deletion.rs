@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use engine::Namespace;
 use engine::execution::Kind;
 use store::{Column, Filter};
@@ -37,14 +38,15 @@ impl Shards {
     /// The store is unavailable, or the node stops.
     pub(crate) async fn delete_all(&self, namespace: &Arc<Namespace>) -> Result<(), CallError> {
         const PAGE: usize = 256;
-        /// Between two reads of the list: the first pause, and the longest.
-        const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(5));
+        /// Between two reads of the list.
+        const BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_secs(5));
         // Rows of all divisions.
         let all = Filter::Or(vec![
             Filter::IsNull(Column::Division),
             Filter::Not(Box::new(Filter::IsNull(Column::Division))),
         ]);
-        let (mut is_empty, mut pause) = (true, PAUSE.0);
+        let mut is_empty = true;
+        let mut backoff = BACKOFF;
         let mut after: Option<Vec<u8>> = None;
         loop {
             let page = self.store().list(namespace.id, &all, &[], after.as_deref(), PAGE).await?;
@@ -65,8 +67,8 @@ impl Shards {
                 return Ok(());
             }
             // Some still have messages to deliver, or other servers have their shards.
-            tokio::time::sleep(pause).await;
-            (is_empty, pause) = (true, (pause * 2).min(PAUSE.1));
+            backoff.sleep().await;
+            is_empty = true;
         }
     }
 }

@@ -4,6 +4,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use engine::values::time::Timestamp;
 use store::{StoreError, StoreFuture};
 use tokio::sync::mpsc;
@@ -16,15 +17,15 @@ use crate::shard::inbox::call::{Call, Target};
 use crate::shard::sequencer::Sequencer;
 use crate::shard::wake_ups::Note;
 
-/// How long the shard waits after the store has failed: the first time, and at most.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(500));
+/// How long the shard waits after the store has failed.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_millis(500));
 
 pub(super) struct Epoch {
     /// Goes to the task for wake-ups when the first epoch opens.
     recovering: Option<mpsc::Sender<()>>,
     phase: Phase,
-    /// The last wait between two tries to open an epoch.
-    backoff: Duration,
+    /// The pause between two tries to open an epoch.
+    backoff: Backoff,
     /// Why the shard may not write now.
     refused: Option<StoreError>,
     /// When the shard last opened an epoch after a failure of the store.
@@ -49,7 +50,7 @@ impl Epoch {
         Self {
             recovering,
             phase: Phase::Opening(opening),
-            backoff: Duration::ZERO,
+            backoff: BACKOFF,
             refused: None,
             store_back: Timestamp::MIN,
             kept: Vec::new(),
@@ -136,7 +137,8 @@ impl Shard {
                     Poll::Pending => return happened,
                     Poll::Ready(Ok(epoch)) => self.opened(epoch),
                     Poll::Ready(Err(error)) => {
-                        if self.epoch.backoff < BACKOFF.1 {
+                        let pause = self.epoch.backoff.next_pause();
+                        if pause < BACKOFF.max() {
                             tracing::warn!(shard = self.id, %error, "the store does not open an epoch");
                         }
                         let store_ended = error == StoreError::Closed && !self.is_stopping();
@@ -147,8 +149,7 @@ impl Shard {
                             self.epoch.phase = Phase::Lost;
                             return true;
                         }
-                        self.epoch.backoff = (self.epoch.backoff * 2).clamp(BACKOFF.0, BACKOFF.1);
-                        let sleep = Box::pin(tokio::time::sleep(self.epoch.backoff));
+                        let sleep = Box::pin(tokio::time::sleep(pause));
                         self.epoch.phase = Phase::Away(sleep);
                         // Callers wait for one attempt. Only the server's own calls stay.
                         self.serve_kept();
@@ -169,7 +170,7 @@ impl Shard {
         }
         self.pipeline.set_epoch(epoch);
         self.sequencer = Sequencer::new(self.seed ^ epoch, epoch);
-        self.epoch.backoff = Duration::ZERO;
+        self.epoch.backoff = BACKOFF;
         self.counters.recovered();
         self.epoch.phase = Phase::Open;
         // Only now does the store show for certain whether a failed commit got through.

@@ -10,6 +10,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number};
 use axum::response::{IntoResponse, Redirect, Response};
+use base::backoff::Backoff;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     BulkAction, ListFunctionsRequest, PreviewBulkActionRequest, PreviewBulkActionResponse,
@@ -17,7 +18,7 @@ use proto::steadfast::api::v1::{
 };
 use proto::temporal::api::enums::v1::BatchOperationState;
 use proto::temporal::api::workflowservice::v1::DescribeBatchOperationRequest;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::act::{Act, Asked};
 use super::words::{effect, is_final, list_address, noun, selection, source_address, table, title};
@@ -66,14 +67,13 @@ pub(crate) async fn start(view: &View, asked: Asked) -> Result<Response, Failure
 async fn until_it_ends(view: &View, id: &str) {
     let request =
         DescribeBatchOperationRequest { namespace: view.namespace.clone(), job_id: id.to_owned() };
-    let mut pause = Duration::from_millis(5);
+    let mut backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(200));
     while view
         .call(request.clone())
         .await
         .is_ok_and(|it| it.state() == BatchOperationState::Running)
     {
-        sleep(pause).await;
-        pause = (pause * 2).min(Duration::from_millis(200));
+        backoff.sleep().await;
     }
 }
 
