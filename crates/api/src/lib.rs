@@ -117,7 +117,7 @@ pub(crate) use call::Call;
 pub use call::{Caller, Metadata, SERVER_VERSION};
 pub use listener::serve;
 pub use operation::nexus_operation;
-pub use quota::Claim;
+pub use quota::CallCost;
 pub use rule::{COMPLETE_NEXUS_OPERATION, CONNECT, DISPATCH_NEXUS_TASK, METRICS, Rule};
 pub use table::{OPERATOR_SERVICE, STEADFAST_SERVICE, WORKFLOW_SERVICE};
 

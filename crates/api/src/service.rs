@@ -347,7 +347,7 @@ mod tests {
         let while_it_runs = || -> Handler {
             Box::new(|_, _, _, _| {
                 let answering = Box::pin(async { panic!("while it runs") });
-                Ok(Admission { entry: None, audit: None, claim: None, answering })
+                Ok(Admission { entry: None, audit: None, cost: None, answering })
             })
         };
         for method in [
@@ -372,7 +372,7 @@ mod tests {
                     Access::Admin => std::future::ready(Ok(Bytes::new())).boxed(),
                     _ => std::future::pending().boxed(),
                 };
-                Ok(Admission { entry: None, audit: None, claim: None, answering })
+                Ok(Admission { entry: None, audit: None, cost: None, answering })
             });
             let rule = Rule { method: "Test", scope: Scope::Public, access };
             Method::new(WORKFLOW_SERVICE, rule, handler).runs_to_end()

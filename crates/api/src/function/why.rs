@@ -50,14 +50,14 @@ impl Diagnosis<'_> {
         if !run.is_open() {
             return Ok(explain::function_run(&run, &facts, server));
         }
-        if let Some(claim) = run.waiting_claim() {
+        if let Some(reservation) = run.waiting_reservation() {
             facts.line = node
                 .shards
-                .read_bus(self.namespace, |found| read::line(id, claim, &catalog, found))
+                .read_bus(self.namespace, |found| read::line(id, reservation, &catalog, found))
                 .await?;
             let holders = node
                 .shards
-                .read_bus(self.namespace, |found| read::holders(id, claim, found))
+                .read_bus(self.namespace, |found| read::holders(id, reservation, found))
                 .await?;
             facts.holders = join_all(holders.iter().map(|id| self.holder(id)))
                 .await

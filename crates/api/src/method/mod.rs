@@ -27,7 +27,7 @@ use super::about::About;
 use super::admission::{Admitted, In};
 use super::audit::describer;
 use super::call::{Call, Metadata};
-use super::quota::{Claim, Counts};
+use super::quota::{CallCost, Counts};
 use super::rule::{Access, Rule, Scope};
 
 /// The size limit of small requests in bytes.
@@ -39,7 +39,7 @@ pub(crate) struct Admission {
     /// The entry for the audit log, if it records the call.
     pub audit: Option<Arc<PendingEntry>>,
     /// What it needs of the quotas, if one may refuse it.
-    pub claim: Option<Box<Claim>>,
+    pub cost: Option<Box<CallCost>>,
     pub(crate) answering: BoxFuture<'static, Result<Bytes, WireError>>,
 }
 
@@ -119,10 +119,10 @@ where
         let entry = frontend.admit(&metadata, rule, named, &about)?;
         let audit =
             frontend.pending_entry(describer, &request, &metadata, entry.as_deref(), &about);
-        let claim = frontend.claim(counts, &request, &metadata, entry.as_deref(), &about);
+        let cost = frontend.cost(counts, &request, &metadata, entry.as_deref(), &about);
         let namespace = N::of(entry.as_ref())?;
         let call = Call { frontend: frontend.clone(), request, metadata, namespace };
-        Ok(Admission { entry, audit, claim, answering: Framed::boxed(handle(call)) })
+        Ok(Admission { entry, audit, cost, answering: Framed::boxed(handle(call)) })
     });
     Method::new(R::SERVICE, rule, handler)
 }
@@ -154,7 +154,7 @@ where
             }
             None => Framed::boxed(handle(call, token)),
         };
-        Ok(Admission { entry, audit: None, claim: None, answering })
+        Ok(Admission { entry, audit: None, cost: None, answering })
     });
     Method::new(R::SERVICE, rule, handler).report()
 }

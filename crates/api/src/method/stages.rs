@@ -19,7 +19,7 @@ use crate::about::About;
 use crate::audit::{audited, source_of};
 use crate::call::Metadata;
 use crate::forward::{Forwardable, Forwarding};
-use crate::quota::{Claim, Counts};
+use crate::quota::{CallCost, Counts};
 use crate::rule::{Access, Rule};
 
 /// Requests with fewer bytes than this never wait for others.
@@ -76,7 +76,7 @@ impl Method {
             counted.belongs_to(entry.as_ref().map(|entry| entry.namespace.id));
         }
         let answering = async {
-            let _in_progress = call.take_quota(admission.claim.take()).await?;
+            let _in_progress = call.take_quota(admission.cost.take()).await?;
             let served = async {
                 let here = call.run(admission).await;
                 call.forward(forwarding.as_deref(), here).await
@@ -132,11 +132,11 @@ impl<'c> Stages<'c> {
     /// The call counts as in progress until the result is dropped.
     async fn take_quota(
         &self,
-        claim: Option<Box<Claim>>,
+        cost: Option<Box<CallCost>>,
     ) -> Result<Option<impl Send + use<'c>>, WireError> {
-        let Some(claim) = claim else { return Ok(None) };
+        let Some(cost) = cost else { return Ok(None) };
         // Boxed, so that calls without a quota do not carry this future.
-        Box::pin(self.frontend.within_quotas(*claim)).await.map(Some)
+        Box::pin(self.frontend.within_quotas(*cost)).await.map(Some)
     }
 
     /// Ends a call that would wait in vain on this node, so that its client repeats it on another one

@@ -1,7 +1,7 @@
 //! The permits that a workflow or an activity needs under the limit rules of its namespace (docs/internals/limits-per-key.md).
 //!
 //! The event bus stores who holds a permit. Whether a holder still needs it follows from its own state, so its journal has nothing about permits.
-//! The shard holds an offer back until the bus grants the claim.
+//! The shard holds an offer back until the bus grants the reservation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -261,9 +261,9 @@ pub struct Permits {
 
 #[derive(Debug, Default)]
 struct Use {
-    /// Of the last claim. 0 if that was before the run was loaded.
+    /// Of the last reservation. 0 if that was before the run was loaded.
     ticket: i64,
-    /// The offer that waits for a grant, and its claim.
+    /// The offer that waits for a grant, and its reservation.
     held_back: Option<Box<(Effect, PermitRequest)>>,
 }
 
@@ -325,7 +325,7 @@ impl Permits {
             let known = self.uses.entry(permit).or_default();
             known.ticket = now.0.max(known.ticket + 1);
             let (holder, rank) = (run.holder(permit), rank(priority, ready));
-            let claim = PermitRequest { holder, ticket: known.ticket, keys, rank };
+            let reservation = PermitRequest { holder, ticket: known.ticket, keys, rank };
             // Matching may still have an earlier offer, for example from before a pause.
             let withdrawal = Effect::Withdraw(match effect {
                 Effect::OfferWorkflowTask(offer) => offer.scheduled_event_id,
@@ -333,8 +333,8 @@ impl Permits {
                 _ => continue,
             });
             known.held_back =
-                Some(Box::new((std::mem::replace(effect, withdrawal), claim.clone())));
-            requests.push(claim);
+                Some(Box::new((std::mem::replace(effect, withdrawal), reservation.clone())));
+            requests.push(reservation);
         }
         requests
     }
@@ -363,11 +363,11 @@ impl Permits {
         let known = self.uses.entry(permit).or_default();
         match known.held_back.as_deref_mut() {
             None => Granted::InUse,
-            Some((_, claim)) if claim.ticket != grant.ticket => {
-                // The grant is for an earlier claim, whose keys may differ. That claim may be from a node whose clock is ahead.
+            Some((_, reservation)) if reservation.ticket != grant.ticket => {
+                // The grant is for an earlier reservation, whose keys may differ. That reservation may be from a node whose clock is ahead.
                 known.ticket = known.ticket.max(grant.ticket + 1);
-                claim.ticket = known.ticket;
-                Granted::ClaimAgain(claim.clone())
+                reservation.ticket = known.ticket;
+                Granted::ReserveAgain(reservation.clone())
             }
             Some((offer, _)) => {
                 let offer = offer.clone();
@@ -382,7 +382,7 @@ impl Permits {
 #[derive(Debug)]
 pub enum Granted {
     Offer(Effect),
-    ClaimAgain(PermitRequest),
+    ReserveAgain(PermitRequest),
     InUse,
     NotNeeded,
 }

@@ -27,7 +27,7 @@ pub struct RunFacts {
     pub is_registered: bool,
     /// Why the server cannot reach its app.
     pub unreachable: Option<String>,
-    /// Where its waiting claim stands, and some of the runs that have the slots there.
+    /// Where its waiting reservation stands, and some of the runs that have the slots there.
     pub line: Option<Line>,
     pub holders: Vec<Holder>,
     pub invoked: Option<Invoked>,

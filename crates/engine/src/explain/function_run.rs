@@ -108,12 +108,12 @@ impl FunctionRun {
             .map(|step| &*step.target)
     }
 
-    /// The number of a claim that waits for a slot.
-    pub fn waiting_claim(&self) -> Option<u64> {
+    /// The number of a reservation that waits for a slot.
+    pub fn waiting_reservation(&self) -> Option<u64> {
         self.calls
             .iter()
             .find(|(_, phase, _)| *phase == CallPhase::Permit)
-            .map(|(call, ..)| call.claim)
+            .map(|(call, ..)| call.reservation)
     }
 }
 

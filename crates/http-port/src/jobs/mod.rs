@@ -2,12 +2,12 @@
 //! API's job methods, which check roles and quotas, and find the right node.
 //!
 //! - [`call`]: an operation from JSON, to the API, and back. [`socket`]: one WebSocket. [`pipeline`]: the order of its calls.
-//! - [`hand_overs`]: whether its workers have begun their jobs. [`pings`]: when it pings its client.
+//! - [`deliveries`]: whether its workers have begun their jobs. [`pings`]: when it pings its client.
 //!
 //! May use `api`, and what the routes of this crate share.
 
 mod call;
-mod hand_overs;
+mod deliveries;
 mod pings;
 mod pipeline;
 mod socket;

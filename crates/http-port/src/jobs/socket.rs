@@ -30,7 +30,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
 
 use super::call::{Client, invalid, kind_of, refusal_of};
-use super::hand_overs::HandOvers;
+use super::deliveries::Deliveries;
 use super::pings::{self, Pings};
 use super::pipeline::{Begun, Call, Pipeline};
 use super::refused;
@@ -125,7 +125,7 @@ struct Session<'c> {
     waits: FuturesUnordered<BoxFuture<'c, Outcomes>>,
     /// By queue.
     listeners: BTreeMap<String, Arc<Semaphore>>,
-    hand_overs: HandOvers,
+    deliveries: Deliveries,
     /// The operations that mark locks as untouched.
     marks: FuturesUnordered<BoxFuture<'c, ()>>,
     outcomes: Outcomes,
@@ -149,7 +149,7 @@ impl<'c> Session<'c> {
             batches,
             waits,
             listeners: BTreeMap::new(),
-            hand_overs: HandOvers::default(),
+            deliveries: Deliveries::default(),
             marks: FuturesUnordered::new(),
             outcomes: Vec::new(),
         }
@@ -164,7 +164,7 @@ impl<'c> Session<'c> {
             // A producer may exit without waiting for its answers.
             while let Some((begun, outcomes)) = self.batches.next().await {
                 self.pipeline.end(begun);
-                outcomes.iter().for_each(|(id, outcome)| self.hand_overs.answer(*id, outcome));
+                outcomes.iter().for_each(|(id, outcome)| self.deliveries.answer(*id, outcome));
                 self.begin();
             }
             self.mark_untouched(None);
@@ -209,7 +209,7 @@ impl<'c> Session<'c> {
                 }
                 Some(()) = self.marks.next() => {}
                 // A report cannot arrive while the server does not read.
-                _ = checks.tick(), if !self.hand_overs.is_empty() && self.pipeline.has_room() => {
+                _ = checks.tick(), if !self.deliveries.is_empty() && self.pipeline.has_room() => {
                     self.mark_untouched(Some(Instant::now()));
                 }
                 _ = ticks.tick() => {
@@ -251,7 +251,7 @@ impl<'c> Session<'c> {
         let (confirmed, begun, calls) =
             offload::JSON.run(text.len(), move || read_frame(&text)).await?;
         self.confirmed = self.confirmed.max(confirmed);
-        begun.iter().for_each(|token| self.hand_overs.begin(token));
+        begun.iter().for_each(|token| self.deliveries.begin(token));
         for (id, call) in calls {
             if let Err(refusal) = call.and_then(|call| self.take(call)) {
                 self.outcomes.push((id, outcome::Kind::Refusal(refusal)));
@@ -261,7 +261,7 @@ impl<'c> Session<'c> {
     }
 
     fn take(&mut self, call: Call) -> Result<(), Refusal> {
-        self.hand_overs.ask(&call.operation);
+        self.deliveries.ask(&call.operation);
         if !matches!(call.class(), Class::Poll | Class::Watch) {
             self.pipeline.push(call);
             return Ok(());
@@ -286,7 +286,7 @@ impl<'c> Session<'c> {
     }
 
     fn mark_untouched(&mut self, now: Option<Instant>) {
-        for operation in self.hand_overs.overdue(now) {
+        for operation in self.deliveries.overdue(now) {
             let mark = self.call(vec![Call { operation, now: None, bytes: 0 }]);
             self.marks.push(mark.map(drop).boxed());
         }
@@ -321,7 +321,7 @@ impl<'c> Session<'c> {
     }
 
     async fn send(&mut self, socket: &mut Socket) -> Option<()> {
-        self.outcomes.iter().for_each(|(id, outcome)| self.hand_overs.answer(*id, outcome));
+        self.outcomes.iter().for_each(|(id, outcome)| self.deliveries.answer(*id, outcome));
         let mut outcomes = std::mem::take(&mut self.outcomes).into_iter();
         let mut frames = Vec::new();
         while outcomes.len() > 0 {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::{About, Caller, Claim, DISPATCH_NEXUS_TASK, Frontend, In, Metadata, validate};
+use api::{About, CallCost, Caller, DISPATCH_NEXUS_TASK, Frontend, In, Metadata, validate};
 use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
@@ -57,7 +57,7 @@ struct To {
     endpoint: String,
     /// Who calls, for the audit log.
     event: Event,
-    claim: Option<Box<Claim>>,
+    cost: Option<Box<CallCost>>,
 }
 
 struct HandlerRequest {
@@ -114,8 +114,8 @@ fn endpoint_target(frontend: &Frontend, metadata: &Metadata, id: &str) -> Result
     let event = metadata.audit_event(DISPATCH_NEXUS_TASK.method);
     let event = about.in_event(event, Some(&entry.namespace));
     let (queue, endpoint) = (worker.task_queue.clone(), endpoint.name.clone());
-    let claim = frontend.claim_of_nexus(metadata, &entry);
-    Ok(To { namespace: Arc::clone(&entry.namespace), queue, endpoint, event, claim })
+    let cost = frontend.cost_of_nexus(metadata, &entry);
+    Ok(To { namespace: Arc::clone(&entry.namespace), queue, endpoint, event, cost })
 }
 
 pub(crate) async fn by_task_queue(
@@ -154,8 +154,8 @@ fn task_queue(
         .map_err(|error| Refused::bad_request(error.message))?;
     let room = frontend.node.matching.check_room(namespace.id, &queue, QueueKind::Nexus);
     room.map_err(WireError::from)?;
-    let claim = frontend.claim_of_nexus(metadata, &entry);
-    Ok(To { namespace, queue, endpoint: String::new(), event, claim })
+    let cost = frontend.cost_of_nexus(metadata, &entry);
+    Ok(To { namespace, queue, endpoint: String::new(), event, cost })
 }
 
 /// The parts of a path from the wildcard of its route on. Each part is decoded alone, because names may contain `/`.
@@ -174,8 +174,8 @@ async fn serve(
     let supports_nested_failures = supports_nested_failures(&received.headers);
     let served = async {
         let mut to = to?;
-        let _in_progress = match to.claim.take() {
-            Some(claim) => Some(frontend.within_quotas(*claim).await.map_err(Refused::exhausted)?),
+        let _in_progress = match to.cost.take() {
+            Some(cost) => Some(frontend.within_quotas(*cost).await.map_err(Refused::exhausted)?),
             None => None,
         };
         let timeout = received.timeout()?;

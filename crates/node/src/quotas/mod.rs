@@ -1,5 +1,5 @@
 //! How much of the server each namespace and each caller may use (docs/operate/quotas.md). The quotas are in the
-//! [registry](crate::registry); what is used of them is only in memory. `crates/api/src/quota/claim.rs` says what each call costs.
+//! [registry](crate::registry); what is used of them is only in memory. `crates/api/src/quota/cost.rs` says what each call costs.
 //!
 //! - [`ledger`], [`meter`]: the rules.
 //! - [`open`]: counts open executions.

@@ -1,6 +1,6 @@
 //! Gates: permits for calls, and a queue of those that wait for one (docs/guides/flow-control.md).
 //!
-//! A claim passes its gates one after the other, and keeps the permits that it has. It belongs to a call of a run, not to a connection or a
+//! A reservation passes its gates one after the other, and keeps the permits that it has. It belongs to a call of a run, not to a connection or a
 //! node. Only the run gives it back, so no crash loses a permit or gives one out twice.
 
 use std::time::Duration;
@@ -12,13 +12,13 @@ use super::keys::Table;
 use super::transaction::{Decided, PAGE, Transaction, decode, later};
 use crate::events::functions::Catalog;
 use crate::values::formats::event_bus::gate_use::Limit;
-use crate::values::formats::event_bus::{Claim, Gate, GateUse, Run};
+use crate::values::formats::event_bus::{Gate, GateUse, Reservation, Run};
 use crate::values::formats::functions::{Acquire, news};
 
-/// The number of the claim for the first call of a run.
-pub(super) const FIRST_CLAIM: u64 = 1;
+/// The number of the reservation for the first call of a run.
+pub(super) const FIRST_RESERVATION: u64 = 1;
 
-/// What a gate demands of a claim now.
+/// What a gate demands of a reservation now.
 pub(super) enum Demand {
     /// Fewer holders than this.
     Permits(u32),
@@ -64,13 +64,13 @@ impl GateUse {
     }
 }
 
-impl Claim {
+impl Reservation {
     pub(super) fn next_gate(&self) -> Option<&GateUse> {
         self.gates.get(self.passed as usize)
     }
 
     pub(super) fn key(&self) -> Bytes {
-        keys::claim(&self.run_id, self.number)
+        keys::reservation(&self.run_id, self.number)
     }
 
     /// Whose counts have it while it waits.
@@ -93,10 +93,15 @@ impl Claim {
 }
 
 impl Transaction<'_> {
-    /// Makes the claim for the first call of a run that has no journal yet. So runs pass their gates in the order of their events, whichever
+    /// Makes the reservation for the first call of a run that has no journal yet. So runs pass their gates in the order of their events, whichever
     /// asks first.
     pub(super) fn reserve(&mut self, run_id: &str, run: &Run) -> Decided {
-        self.claim(run_id, run, Acquire { claim: FIRST_CLAIM, is_first: true, replaces: 0 }, true)?;
+        self.add_reservation(
+            run_id,
+            run,
+            Acquire { reservation: FIRST_RESERVATION, is_first: true, replaces: 0 },
+            true,
+        )?;
         self.update_grace(run)
     }
 
@@ -105,34 +110,43 @@ impl Transaction<'_> {
             return Ok(());
         }
         if asked.replaces > 0
-            && let Some(expired) = self.get::<Claim>(&keys::claim(run_id, asked.replaces))?
+            && let Some(expired) =
+                self.get::<Reservation>(&keys::reservation(run_id, asked.replaces))?
         {
             // It keeps its permits and its place, and passes the throttle again. Only first calls expire, so that is its last gate.
             self.remove(expired.key());
             let passed = expired.passed.saturating_sub(1);
-            return self.walk(Claim { number: asked.claim, passed, ..expired });
+            return self.walk(Reservation { number: asked.reservation, passed, ..expired });
         }
         let reserved = if asked.is_first {
-            self.get::<Claim>(&keys::claim(run_id, asked.claim))?
+            self.get::<Reservation>(&keys::reservation(run_id, asked.reservation))?
         } else {
             None
         };
-        let Some(reserved) = reserved else { return self.claim(run_id, run, asked, false) };
+        let Some(reserved) = reserved else {
+            return self.add_reservation(run_id, run, asked, false);
+        };
         if reserved.next_gate().is_none() {
             self.tell(run_id, news::Kind::Grant(reserved.number));
         }
-        self.put(reserved.key(), &Claim { is_unasked: false, ..reserved });
+        self.put(reserved.key(), &Reservation { is_unasked: false, ..reserved });
         Ok(())
     }
 
-    fn claim(&mut self, run_id: &str, run: &Run, asked: Acquire, is_unasked: bool) -> Decided {
-        let Acquire { claim: number, is_first, .. } = asked;
+    fn add_reservation(
+        &mut self,
+        run_id: &str,
+        run: &Run,
+        asked: Acquire,
+        is_unasked: bool,
+    ) -> Decided {
+        let Acquire { reservation: number, is_first, .. } = asked;
         self.head.last_place += 1;
         let gates =
             Vec::from_iter(run.gates.iter().filter(|gate| is_first || gate.has_permits()).cloned());
         self.get_all::<Gate>(gates.iter().map(|it| Table::Gates.row(&it.gate)))?;
         let (run_id, function_id) = (run_id.to_owned(), run.function_id.clone());
-        self.walk(Claim {
+        self.walk(Reservation {
             run_id,
             number,
             function_id,
@@ -141,26 +155,26 @@ impl Transaction<'_> {
             rank: run.rank,
             place: self.head.last_place,
             is_unasked,
-            ..Claim::default()
+            ..Reservation::default()
         })
     }
 
-    /// Takes a claim through its further gates, up to the first at which it must wait.
-    pub(super) fn walk(&mut self, mut claim: Claim) -> Decided {
-        while let Some(next) = claim.next_gate() {
+    /// Takes a reservation through its further gates, up to the first at which it must wait.
+    pub(super) fn walk(&mut self, mut reservation: Reservation) -> Decided {
+        while let Some(next) = reservation.next_gate() {
             let key = Table::Gates.row(&next.gate);
             let mut gate: Gate = self.get(&key)?.unwrap_or_default();
-            let demand = next.demand(&claim.function_id, &self.context.catalog);
+            let demand = next.demand(&reservation.function_id, &self.context.catalog);
             let opens = self.opens(&mut gate, &demand);
             let is_closed = gate.waiting > 0 || opens.is_none_or(|at| at > self.time());
-            if is_closed && next.is_check() && !claim.has_started_over {
-                self.start_over(&mut claim, gate.paced_until)?;
+            if is_closed && next.is_check() && !reservation.has_started_over {
+                self.start_over(&mut reservation, gate.paced_until)?;
                 continue;
             }
             if is_closed {
                 gate.waiting += 1;
-                self.put(claim.place_in(&next.gate), &claim.key());
-                self.change_counts(&claim.counted_by(), |counts| counts.waiting += 1)?;
+                self.put(reservation.place_in(&next.gate), &reservation.key());
+                self.change_counts(&reservation.counted_by(), |counts| counts.waiting += 1)?;
                 if !next.rule.is_empty() {
                     self.begin_inquiry(&next.gate)?;
                 }
@@ -172,22 +186,25 @@ impl Transaction<'_> {
                 self.save_gate(key, gate, check_at);
                 break;
             }
-            self.pass(&mut claim, &mut gate, &demand);
+            self.pass(&mut reservation, &mut gate, &demand);
             self.save_gate(key, gate, None);
         }
-        self.grant(&mut claim);
-        if claim.next_gate().is_none() && claim.grant.is_none() && !claim.is_unasked {
-            self.tell(&claim.run_id, news::Kind::Grant(claim.number));
+        self.grant(&mut reservation);
+        if reservation.next_gate().is_none()
+            && reservation.grant.is_none()
+            && !reservation.is_unasked
+        {
+            self.tell(&reservation.run_id, news::Kind::Grant(reservation.number));
         }
-        self.put(claim.key(), &claim);
+        self.put(reservation.key(), &reservation);
         Ok(())
     }
 
-    /// A claim has got its permits late, and too soon after another start. It goes back to the throttle, which then opens no earlier than
-    /// its check. To wait with the permits would stop the runs that have started. The next time, the claim does wait with them, because it
+    /// A reservation has got its permits late, and too soon after another start. It goes back to the throttle, which then opens no earlier than
+    /// its check. To wait with the permits would stop the runs that have started. The next time, the reservation does wait with them, because it
     /// might otherwise never have a permit and a turn together.
-    fn start_over(&mut self, claim: &mut Claim, paced_until: i64) -> Decided {
-        for used in claim.gates.iter().take(claim.passed as usize) {
+    fn start_over(&mut self, reservation: &mut Reservation, paced_until: i64) -> Decided {
+        for used in reservation.gates.iter().take(reservation.passed as usize) {
             let key = Table::Gates.row(&used.gate);
             let mut gate: Gate = self.get(&key)?.unwrap_or_default();
             if used.has_permits() {
@@ -199,11 +216,11 @@ impl Transaction<'_> {
                 self.put(key, &Gate { paced_until: paced_until.max(gate.paced_until), ..gate });
             }
         }
-        (claim.passed, claim.has_started_over) = (0, true);
+        (reservation.passed, reservation.has_started_over) = (0, true);
         Ok(())
     }
 
-    /// When a claim may pass. `None` if a holder must leave first.
+    /// When a reservation may pass. `None` if a holder must leave first.
     fn opens(&self, gate: &mut Gate, demand: &Demand) -> Option<i64> {
         match *demand {
             Demand::Permits(limit) => (gate.held < limit).then(|| self.time()),
@@ -217,14 +234,15 @@ impl Transaction<'_> {
         }
     }
 
-    fn pass(&mut self, claim: &mut Claim, gate: &mut Gate, demand: &Demand) {
+    fn pass(&mut self, reservation: &mut Reservation, gate: &mut Gate, demand: &Demand) {
         /// A timer is always a little late. If each pause began only then, a high rate could not be reached.
         const LATE_MAX: i64 = 10_000_000;
-        if let Some(holder) = claim.next_gate().and_then(|next| claim.as_holder(next)) {
+        if let Some(holder) = reservation.next_gate().and_then(|next| reservation.as_holder(next)) {
             self.rows.set(holder, Some(Bytes::new()));
         }
-        let follows_timer = gate.waiting > 0 || claim.next_gate().is_some_and(GateUse::is_check);
-        claim.passed += 1;
+        let follows_timer =
+            gate.waiting > 0 || reservation.next_gate().is_some_and(GateUse::is_check);
+        reservation.passed += 1;
         match *demand {
             Demand::Permits(_) => gate.held += 1,
             Demand::Pace { pause, .. } => {
@@ -261,44 +279,44 @@ impl Transaction<'_> {
                 gate.waiting = 0;
                 break;
             };
-            let claim_key: Bytes = decode(&place, row)?;
-            let mut claim: Claim = self.get(&claim_key)?.unwrap_or_default();
-            let demand = claim
+            let reservation_key: Bytes = decode(&place, row)?;
+            let mut reservation: Reservation = self.get(&reservation_key)?.unwrap_or_default();
+            let demand = reservation
                 .next_gate()
-                .map(|next| next.demand(&claim.function_id, &self.context.catalog));
+                .map(|next| next.demand(&reservation.function_id, &self.context.catalog));
             if let Some(demand) = &demand {
                 check_at = self.opens(&mut gate, demand);
                 if check_at.is_none_or(|at| at > self.time()) || passed.len() >= PAGE {
                     break;
                 }
-                self.change_counts(&claim.counted_by(), |counts| counts.waiting -= 1)?;
-                self.pass(&mut claim, &mut gate, demand);
-                passed.push(claim);
+                self.change_counts(&reservation.counted_by(), |counts| counts.waiting -= 1)?;
+                self.pass(&mut reservation, &mut gate, demand);
+                passed.push(reservation);
             }
             self.remove(place);
             (gate.waiting, check_at) = (gate.waiting - 1, None);
         }
         self.save_gate(key.clone(), gate, check_at);
-        passed.into_iter().try_for_each(|claim| self.walk(claim))
+        passed.into_iter().try_for_each(|reservation| self.walk(reservation))
     }
 
-    /// A claim gives its permits back, or leaves its queue.
+    /// A reservation gives its permits back, or leaves its queue.
     pub(super) fn release(&mut self, key: Bytes) -> Decided {
-        let Some(claim) = self.get::<Claim>(&key)? else { return Ok(()) };
+        let Some(reservation) = self.get::<Reservation>(&key)? else { return Ok(()) };
         self.remove(key);
         let mut changed = Vec::new();
-        for (index, used) in (0..=claim.passed)
-            .zip(&claim.gates)
-            .filter(|(index, used)| used.has_permits() || *index == claim.passed)
+        for (index, used) in (0..=reservation.passed)
+            .zip(&reservation.gates)
+            .filter(|(index, used)| used.has_permits() || *index == reservation.passed)
         {
             let key = Table::Gates.row(&used.gate);
             let mut gate: Gate = self.get(&key)?.unwrap_or_default();
-            if index == claim.passed {
+            if index == reservation.passed {
                 gate.waiting = gate.waiting.saturating_sub(1);
-                self.remove(claim.place_in(&used.gate));
-                self.change_counts(&claim.counted_by(), |counts| counts.waiting -= 1)?;
+                self.remove(reservation.place_in(&used.gate));
+                self.change_counts(&reservation.counted_by(), |counts| counts.waiting -= 1)?;
             } else {
-                claim.as_holder(used).into_iter().for_each(|holder| self.remove(holder));
+                reservation.as_holder(used).into_iter().for_each(|holder| self.remove(holder));
                 gate.held = gate.held.saturating_sub(1);
             }
             self.put(key.clone(), &gate);

@@ -37,7 +37,7 @@ impl Transaction<'_> {
         Ok((ends - self.time()).max(0) / DECAY)
     }
 
-    /// A run has made its first claim. If it is on time, it ends the grace of the gates that have no queue.
+    /// A run has made its first reservation. If it is on time, it ends the grace of the gates that have no queue.
     pub(super) fn update_grace(&mut self, run: &Run) -> Decided {
         let own_end = self.time().saturating_add(run.lateness.saturating_mul(DECAY));
         for key in run.gates.iter().map(|used| Table::Gates.row(&used.gate)) {

@@ -72,11 +72,11 @@ pub(super) enum Table {
     WaitsOfRuns = 11,
     /// By run id: a `Run`.
     Runs = 12,
-    /// By run id and number: a `Claim`.
-    Claims = 13,
+    /// By run id and number: a `Reservation`.
+    Reservations = 13,
     /// By digest: a `Gate`.
     Gates = 14,
-    /// By gate, rank and place: the key of a claim.
+    /// By gate, rank and place: the key of a reservation.
     Queues = 15,
     /// By digest: a `Window`. For the run of a singleton that was not late, by the digest and the end of the window.
     Windows = 16,
@@ -94,7 +94,7 @@ pub(super) enum Table {
     Cancellations = 22,
     /// By number: an `OutboxEntry` for an event of the future.
     Delayed = 23,
-    /// By the gate of a limit rule and the key of a claim that has one of its permits: nothing.
+    /// By the gate of a limit rule and the key of a reservation that has one of its permits: nothing.
     Holders = 24,
     /// By gate: an `Inquiry`.
     Inquiries = 25,
@@ -144,7 +144,7 @@ pub(super) fn content(key: &[u8]) -> &'static str {
         (&[Backlog, Held, HeldEvents, SingletonQueues, Delayed], "an event that waits"),
         (&[OwnIds, Windows, Reruns, Lineages, Singletons], "a record that prevents a second run"),
         (&[Paths, Waits, Signals, WaitsOfRuns], "a wait for an event"),
-        (&[Claims, Gates, Queues, Inquiries, Counts], "the state of a limit"),
+        (&[Reservations, Gates, Queues, Inquiries, Counts], "the state of a limit"),
         (&[Crons, CronHealth], "a cron"),
         (&[Pauses], "a pause"),
     ];
@@ -196,8 +196,8 @@ pub(super) fn lineage(function_id: &str, event_id: &str) -> Bytes {
     Table::Lineages.row(digest(&[function_id, event_id]))
 }
 
-pub(super) fn claim(run_id: &str, number: u64) -> Bytes {
-    Table::Claims.key().text(run_id).number(number).done()
+pub(super) fn reservation(run_id: &str, number: u64) -> Bytes {
+    Table::Reservations.key().text(run_id).number(number).done()
 }
 
 /// What the counts of a limit rule have in the place of a function's id.

@@ -1,5 +1,5 @@
-//! The claims of workflows and activities (docs/internals/limits-per-key.md). Their requests may be lost, late or repeated. So the bus frees
-//! a permit only for the ticket of the last claim, or when the holder has answered the last grant with a no.
+//! The reservations of workflows and activities (docs/internals/limits-per-key.md). Their requests may be lost, late or repeated. So the bus frees
+//! a permit only for the ticket of the last reservation, or when the holder has answered the last grant with a no.
 
 use std::time::Duration;
 
@@ -15,21 +15,21 @@ use crate::machine::{Kind, Message};
 use crate::owned_rows::key::after;
 use crate::owned_rows::outbox::Outbox;
 use crate::values::formats::event_bus::gate_use::Limit;
-use crate::values::formats::event_bus::{Claim, Gate, GateUse, Inquiry};
+use crate::values::formats::event_bus::{Gate, GateUse, Inquiry, Reservation};
 use crate::values::formats::permits::{Holder, PermitGrant, PermitRequest, RuleKey};
 
 /// The seconds before each round of an inquiry. The last one repeats.
 const PAUSES: [u64; 4] = [5, 10, 30, 60];
 
 impl Holder {
-    /// What a claim has in the place of a run and a number.
+    /// What a reservation has in the place of a run and a number.
     fn name(&self) -> (String, u64) {
         (format!("{}/{}", self.run_id, self.scheduled_event_id), self.attempt.unsigned_abs().into())
     }
 
-    pub(super) fn claim_key(&self) -> Bytes {
+    pub(super) fn reservation_key(&self) -> Bytes {
         let (run, number) = self.name();
-        keys::claim(&run, number)
+        keys::reservation(&run, number)
     }
 
     /// The kind and the run that get its grants. Those of a workflow go to its current run.
@@ -39,7 +39,7 @@ impl Holder {
     }
 }
 
-/// All claims pass their gates in the same order, so none can wait for another in a circle. Gates with a key come first, so that a claim
+/// All reservations pass their gates in the same order, so none can wait for another in a circle. Gates with a key come first, so that a reservation
 /// holds no permit of a wide gate while it waits for its key. Rates come last, so that starts keep their distance.
 fn gates(keys: &[RuleKey], catalog: &Catalog) -> Vec<GateUse> {
     let mut gates = Vec::new();
@@ -65,21 +65,21 @@ fn gates(keys: &[RuleKey], catalog: &Catalog) -> Vec<GateUse> {
 impl Transaction<'_> {
     pub(super) fn serve_permit(&mut self, request: &PermitRequest) -> Decided {
         let PermitRequest { holder, ticket, keys, rank } = request;
-        let (key, gates) = (holder.claim_key(), gates(keys, &self.context.catalog));
+        let (key, gates) = (holder.reservation_key(), gates(keys, &self.context.catalog));
         let grant = Some(PermitGrant { holder: holder.clone(), ticket: *ticket });
-        if let Some(mut claim) = self.get::<Claim>(&key)? {
-            let known = claim.grant.as_ref().map_or(0, |grant| grant.ticket);
-            let is_new_claim = !keys.is_empty() && *ticket > known;
+        if let Some(mut reservation) = self.get::<Reservation>(&key)? {
+            let known = reservation.grant.as_ref().map_or(0, |grant| grant.ticket);
+            let is_new_reservation = !keys.is_empty() && *ticket > known;
             let ends = if keys.is_empty() {
                 *ticket == known
             } else {
-                is_new_claim && gates != claim.gates
+                is_new_reservation && gates != reservation.gates
             };
             if !ends {
-                if is_new_claim {
-                    claim.grant = grant;
+                if is_new_reservation {
+                    reservation.grant = grant;
                 }
-                self.grant_again(claim);
+                self.grant_again(reservation);
                 return Ok(());
             }
             self.release(key)?;
@@ -89,31 +89,41 @@ impl Transaction<'_> {
         }
         self.head.last_place += 1;
         let ((run_id, number), place) = (holder.name(), self.head.last_place);
-        self.walk(Claim { run_id, number, gates, rank: *rank, place, grant, ..Claim::default() })
+        self.walk(Reservation {
+            run_id,
+            number,
+            gates,
+            rank: *rank,
+            place,
+            grant,
+            ..Reservation::default()
+        })
     }
 
-    /// Tells the holder of a claim that has passed all its gates. The caller stores the claim.
-    pub(super) fn grant(&mut self, claim: &mut Claim) {
-        if let Some(grant) = claim.grant.clone().filter(|_| claim.next_gate().is_none()) {
+    /// Tells the holder of a reservation that has passed all its gates. The caller stores the reservation.
+    pub(super) fn grant(&mut self, reservation: &mut Reservation) {
+        if let Some(grant) = reservation.grant.clone().filter(|_| reservation.next_gate().is_none())
+        {
             let to = grant.holder.id.clone();
-            claim.last_message = self.post(entry(&to, Message::PermitGranted(Box::new(grant))));
+            reservation.last_message =
+                self.post(entry(&to, Message::PermitGranted(Box::new(grant))));
         }
     }
 
-    fn grant_again(&mut self, mut claim: Claim) {
-        self.grant(&mut claim);
-        self.put(claim.key(), &claim);
+    fn grant_again(&mut self, mut reservation: Reservation) {
+        self.grant(&mut reservation);
+        self.put(reservation.key(), &reservation);
     }
 
     /// A holder has said no to the grant in the message with this number.
     pub(super) fn grant_refused(&mut self, seq: u64, holder: &Holder) -> Decided {
-        match self.get::<Claim>(&holder.claim_key())? {
-            Some(claim) if claim.last_message == seq => self.release(claim.key()),
+        match self.get::<Reservation>(&holder.reservation_key())? {
+            Some(reservation) if reservation.last_message == seq => self.release(reservation.key()),
             _ => Ok(()),
         }
     }
 
-    /// A claim has joined the queue of a gate. A crash may have lost the end of a holder.
+    /// A reservation has joined the queue of a gate. A crash may have lost the end of a holder.
     pub(super) fn begin_inquiry(&mut self, gate: &[u8]) -> Decided {
         let key = Table::Inquiries.row(gate);
         if self.rows.get(&key)?.is_none() {
@@ -139,13 +149,14 @@ impl Transaction<'_> {
         };
         let all = Table::Holders.key().bytes(&key[1..]).range();
         let mut holders = self.rows.scan(all.start.max(after(&inquiry.after))..all.end, PAGE)?;
-        let claims = holders.iter().map(|(holder, _)| holder.slice(key.len()..));
-        let claims: Vec<Claim> = self.get_all(claims)?;
-        let grants =
-            Vec::from_iter(claims.iter().map(|it| self.rows.get(&Outbox::key(it.last_message))));
-        for (claim, unanswered) in claims.into_iter().zip(grants) {
+        let reservations = holders.iter().map(|(holder, _)| holder.slice(key.len()..));
+        let reservations: Vec<Reservation> = self.get_all(reservations)?;
+        let grants = Vec::from_iter(
+            reservations.iter().map(|it| self.rows.get(&Outbox::key(it.last_message))),
+        );
+        for (reservation, unanswered) in reservations.into_iter().zip(grants) {
             if unanswered?.is_none() {
-                self.grant_again(claim);
+                self.grant_again(reservation);
             }
         }
         let after = holders.drain(..).nth(PAGE - 1).map(|(last, _)| last).unwrap_or_default();

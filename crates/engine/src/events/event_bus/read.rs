@@ -15,7 +15,9 @@ use crate::events::functions::event::INTERNAL;
 use crate::events::functions::{Catalog, Event};
 use crate::owned_rows::key::just;
 use crate::owned_rows::{FoundRows, RowQuery};
-use crate::values::formats::event_bus::{Cancellation, Claim, EventId, Gate, Head, QuarantinedRow};
+use crate::values::formats::event_bus::{
+    Cancellation, EventId, Gate, Head, QuarantinedRow, Reservation,
+};
 pub use crate::values::formats::event_bus::{Lineage, Pause};
 use crate::values::formats::permits::Holder;
 use crate::values::rejection::Rejection;
@@ -23,8 +25,8 @@ use crate::values::time::Timestamp;
 
 /// One query reads at most this many bytes.
 pub(super) const BYTES_MAX: usize = 4 << 20;
-/// Among this many claims, the oldest, the bus looks for those that hold the permits of a gate.
-const CLAIMS_EXAMINED: usize = 500;
+/// Among this many reservations, the oldest, the bus looks for those that hold the permits of a gate.
+const RESERVATIONS_EXAMINED: usize = 500;
 const HOLDERS_NAMED: usize = 3;
 /// A list has the JSON of an event up to this size, unless the caller asks for all.
 const LISTED_SIZE_MAX: usize = 4 << 10;
@@ -242,7 +244,7 @@ pub fn cancellations(found: &mut Found<'_>) -> Read<Vec<api::Cancellation>> {
     Ok(found.decode::<Cancellation>(rows).into_iter().map(|stored| stored.cancellation).collect())
 }
 
-/// The line in which a claim waits.
+/// The line in which a reservation waits.
 #[derive(Clone, Debug)]
 pub struct Line {
     /// Empty if the limit is that of a function.
@@ -263,26 +265,31 @@ pub fn line(
     catalog: &Catalog,
     found: &mut Found<'_>,
 ) -> Read<Option<Line>> {
-    line_at(&keys::claim(run_id, number), catalog, found)
+    line_at(&keys::reservation(run_id, number), catalog, found)
 }
 
-/// Some of the runs that have the permits for which a claim waits. A gate only counts its holders, but they are mostly the oldest runs.
+/// Some of the runs that have the permits for which a reservation waits. A gate only counts its holders, but they are mostly the oldest runs.
 ///
 /// # Errors
 /// The next query.
 pub fn holders(run_id: &str, number: u64, found: &mut Found<'_>) -> Read<Vec<String>> {
-    let waiting: Claim = found.get(&keys::claim(run_id, number))?.unwrap_or_default();
+    let waiting: Reservation = found.get(&keys::reservation(run_id, number))?.unwrap_or_default();
     let Some(next) = waiting.next_gate() else { return Ok(Vec::new()) };
-    // The ids of the runs of about a year begin with the same three characters. That leaves out the claims of workflows.
-    let of_runs = Table::Claims.key().text(run_id.get(..3).unwrap_or_default()).range();
-    let claims = found.all::<Claim>(RowQuery::of(vec![of_runs], CLAIMS_EXAMINED))?;
-    let has_passed = |claim: &Claim| {
-        claim.gates.iter().take(claim.passed as usize).any(|used| used.gate == next.gate)
+    // The ids of the runs of about a year begin with the same three characters. That leaves out the reservations of workflows.
+    let of_runs = Table::Reservations.key().text(run_id.get(..3).unwrap_or_default()).range();
+    let reservations =
+        found.all::<Reservation>(RowQuery::of(vec![of_runs], RESERVATIONS_EXAMINED))?;
+    let has_passed = |reservation: &Reservation| {
+        reservation
+            .gates
+            .iter()
+            .take(reservation.passed as usize)
+            .any(|used| used.gate == next.gate)
     };
-    Ok(claims
+    Ok(reservations
         .into_iter()
         .filter(has_passed)
-        .map(|claim| claim.run_id)
+        .map(|reservation| reservation.run_id)
         .take(HOLDERS_NAMED)
         .collect())
 }
@@ -292,7 +299,7 @@ pub fn holders(run_id: &str, number: u64, found: &mut Found<'_>) -> Read<Vec<Str
 /// # Errors
 /// The next query.
 pub fn line_of(holder: &Holder, catalog: &Catalog, found: &mut Found<'_>) -> Read<Option<Line>> {
-    line_at(&holder.claim_key(), catalog, found)
+    line_at(&holder.reservation_key(), catalog, found)
 }
 
 /// How many wait for a limit rule, in the result of [`held_back`].
@@ -301,11 +308,11 @@ pub fn waiting_for(rule: &str, held_back: &[(String, api::HeldBack)]) -> i64 {
     held_back.iter().find(|(of, _)| *of == id).map_or(0, |(_, counts)| counts.waiting)
 }
 
-fn line_at(claim: &Bytes, catalog: &Catalog, found: &mut Found<'_>) -> Read<Option<Line>> {
-    let claim: Claim = found.get(claim)?.unwrap_or_default();
-    let Some(used) = claim.next_gate() else { return Ok(None) };
+fn line_at(reservation: &Bytes, catalog: &Catalog, found: &mut Found<'_>) -> Read<Option<Line>> {
+    let reservation: Reservation = found.get(reservation)?.unwrap_or_default();
+    let Some(used) = reservation.next_gate() else { return Ok(None) };
     let Gate { held, waiting, .. } = found.get(&Table::Gates.row(&used.gate))?.unwrap_or_default();
-    let (limit, is_rate) = match used.demand(&claim.function_id, catalog) {
+    let (limit, is_rate) = match used.demand(&reservation.function_id, catalog) {
         Demand::Permits(limit) => (format!("concurrency: {limit}"), false),
         Demand::Pace { pause, .. } => (format!("throttle: one start in {pause:.1?}"), true),
     };

@@ -172,7 +172,9 @@ impl Transaction<'_> {
             Some(Kind::EndWait(step_id)) => self.end_wait(run_id, &step_id)?,
             Some(Kind::Send(event)) => _ = self.accept(event)?,
             Some(Kind::Acquire(acquire)) => self.acquire(run_id, &run, acquire)?,
-            Some(Kind::Release(claim)) => self.release(keys::claim(run_id, claim))?,
+            Some(Kind::Release(reservation)) => {
+                self.release(keys::reservation(run_id, reservation))?
+            }
             Some(Kind::Answer(answer)) => {
                 self.tell(&answer.run_id, news::Kind::Resume(answer.resume))
             }

@@ -8,7 +8,7 @@ use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
 use text::cut;
 
-use super::gates::FIRST_CLAIM;
+use super::gates::FIRST_RESERVATION;
 use super::grace::start_timeout;
 use super::keys;
 use super::keys::Table;
@@ -187,7 +187,7 @@ impl Transaction<'_> {
     pub(super) fn forget_run(&mut self, run_id: &str, run: &Run) -> Decided {
         if !run.gates.is_empty() {
             // It may have ended before it asked for this one.
-            self.release(keys::claim(run_id, FIRST_CLAIM))?;
+            self.release(keys::reservation(run_id, FIRST_RESERVATION))?;
         }
         self.remove(Table::Runs.row(run_id));
         // If its answer was lost, the message could start the run again after the run's deletion.

@@ -103,10 +103,10 @@ fn needs_grant(start: &Start, is_first: bool) -> bool {
 }
 
 fn offer(step: &mut Step<'_>, call: Call) {
-    let (start, last_claim) = (step.state.start(), step.state.stored.last_claim);
+    let (start, last_reservation) = (step.state.start(), step.state.stored.last_reservation);
     let is_fetch = step.state.open_step(&call.step_id).is_some_and(|step| step.fetch.is_some());
-    let is_first = last_claim == 0;
-    if call.claim == 0 && !is_fetch && needs_grant(start, is_first) {
+    let is_first = last_reservation == 0;
+    if call.reservation == 0 && !is_fetch && needs_grant(start, is_first) {
         return acquire(step, call, is_first);
     }
     let offer = FunctionOffer {
@@ -119,16 +119,20 @@ fn offer(step: &mut Step<'_>, call: Call) {
     step.effect(Effect::OfferFunctionCall(Box::new(offer)));
 }
 
-/// Asks the bus for a grant. The new claim replaces the one that the call has.
+/// Asks the bus for a grant. The new reservation replaces the one that the call has.
 fn acquire(step: &mut Step<'_>, call: Call, is_first: bool) {
-    let claim = step.state.stored.last_claim + 1;
-    step.change(Request::Acquire(Acquire { claim, is_first, replaces: call.claim }));
-    step.change(ChangeKind::Call(Call { claim, is_granted: false, ..call }));
+    let reservation = step.state.stored.last_reservation + 1;
+    step.change(Request::Acquire(Acquire { reservation, is_first, replaces: call.reservation }));
+    step.change(ChangeKind::Call(Call { reservation, is_granted: false, ..call }));
 }
 
-pub(super) fn granted(step: &mut Step<'_>, claim: u64) {
-    let waiting =
-        step.state.stored.calls.values().find(|call| call.claim == claim && !call.is_granted);
+pub(super) fn granted(step: &mut Step<'_>, reservation: u64) {
+    let waiting = step
+        .state
+        .stored
+        .calls
+        .values()
+        .find(|call| call.reservation == reservation && !call.is_granted);
     if let Some(call) = waiting.cloned() {
         timeouts::credit_queue_time(step);
         let turn = step.state.start().throttle_turn;
@@ -161,7 +165,8 @@ pub(super) fn claim(
         .get(step_id)
         .filter(|_| state.is_open() && !is_late)
         .ok_or_else(stale)?;
-    let has_permits = call.is_granted || !needs_grant(state.start(), state.stored.last_claim == 0);
+    let has_permits =
+        call.is_granted || !needs_grant(state.start(), state.stored.last_reservation == 0);
     let is_ready = match state.phase(call) {
         CallPhase::Offered => true,
         CallPhase::Running(_) => {
@@ -396,8 +401,8 @@ fn retry_time(step: &mut Step<'_>, attempt: u32, failure: &Failure) -> Timestamp
 }
 
 fn release(step: &mut Step<'_>, call: &Call) {
-    if call.claim > 0 {
-        step.change(Request::Release(call.claim));
+    if call.reservation > 0 {
+        step.change(Request::Release(call.reservation));
     }
 }
 

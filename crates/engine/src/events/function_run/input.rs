@@ -101,7 +101,7 @@ fn hear(step: &mut Step<'_>, news: News) {
     }
     match news.kind {
         Some(news::Kind::Resume(resume)) => steps::resume(step, resume),
-        Some(news::Kind::Grant(claim)) => calls::granted(step, claim),
+        Some(news::Kind::Grant(reservation)) => calls::granted(step, reservation),
         Some(news::Kind::Superseded(news)) => lateness::supersede(step, news),
         Some(news::Kind::Report(report)) => listed::hear(step, report),
         Some(news::Kind::Cancel(Cancel { reason, condition })) => {

@@ -82,7 +82,7 @@ impl State {
     pub(crate) fn phase(&self, call: &Call) -> CallPhase {
         match self.running.get(&call.step_id) {
             Some(running) => CallPhase::Running(running.began),
-            None if call.claim > 0 && !call.is_granted => CallPhase::Permit,
+            None if call.reservation > 0 && !call.is_granted => CallPhase::Permit,
             None if self.offered.contains(&call.step_id) => CallPhase::Offered,
             None => CallPhase::Due(Timestamp(call.due)),
         }
@@ -175,7 +175,7 @@ impl Journaled for State {
                 stored.reports.remove(&step.id);
             }
             ChangeKind::Call(call) => {
-                stored.last_claim = stored.last_claim.max(call.claim);
+                stored.last_reservation = stored.last_reservation.max(call.reservation);
                 stored.calls.insert(call.step_id.clone(), call);
             }
             ChangeKind::CallEnded(id) => drop(stored.calls.remove(&id)),

@@ -14,7 +14,7 @@ use proto::temporal::api::history::v1::WorkflowExecutionStartedEventAttributes;
 use proto::temporal::api::workflow::v1::ResetPoints;
 use uuid::Uuid;
 
-use super::cron::hand_over;
+use super::cron::carry_over;
 use super::open::Opening;
 use super::record::TakenUpdate;
 use super::step::Step;
@@ -312,7 +312,7 @@ fn open_run(
         taken_updates: known.taken_updates,
         earlier_starts: start.earlier_starts.clone(),
         cron_start: known.cron_start,
-        cron: hand_over::to_successor(step, &attributes),
+        cron: carry_over::to_successor(step, &attributes),
         watcher: start.watcher.clone(),
         attributes,
     };

@@ -138,7 +138,7 @@ impl Log {
                 self.take_start(event, start.initiator() == ContinueAsNewInitiator::Workflow);
             }
             Some(Attributes::WorkflowExecutionContinuedAsNewEventAttributes(_)) => {
-                self.take_hand_over(event, place);
+                self.take_carry_over(event, place);
             }
             _ if wire::is_publish(event) => {
                 let signal = self.signals_in_history;
@@ -185,7 +185,7 @@ impl Log {
         self.publishers = publishers;
     }
 
-    fn take_hand_over(&mut self, event: &HistoryEvent, place: Place) {
+    fn take_carry_over(&mut self, event: &HistoryEvent, place: Place) {
         let Some(state) = wire::carried(event) else { return };
         let from = state.log.from;
         if self.library != Library::Unreadable && self.take_stretch(state.log) {

@@ -30,7 +30,7 @@ fn request(id: &str, ticket: i64, key: Option<&str>) -> Request {
     Request::Permit(PermitRequest { holder, ticket, keys, rank: 0 })
 }
 
-fn claim(world: &mut World, id: &str, ticket: i64, key: &str) {
+fn reserve(world: &mut World, id: &str, ticket: i64, key: &str) {
     world.holders.insert(id.into());
     world.ask(request(id, ticket, Some(key)));
 }
@@ -41,14 +41,14 @@ fn end(world: &mut World, id: &str, ticket: i64) {
 }
 
 #[test]
-fn a_permit_goes_to_the_next_of_its_key_and_a_repeated_claim_keeps_its_place() {
+fn a_permit_goes_to_the_next_of_its_key_and_a_repeated_reservation_keeps_its_place() {
     with_rule(&rule(1), |world| {
         for (id, key) in [("a", "x"), ("b", "x"), ("c", "x"), ("d", "y"), ("gone", "x")] {
-            claim(world, id, 1, key);
+            reserve(world, id, 1, key);
         }
         world.crash_until(1);
-        claim(world, "b", 2, "x");
-        claim(world, "a", 2, "x");
+        reserve(world, "b", 2, "x");
+        reserve(world, "a", 2, "x");
         world.holders.remove("gone");
         // After a restart, a shard does not know the ticket.
         for (second, id, ticket) in [(2, "a", 2), (3, "b", 0), (4, "c", 1), (4, "d", 1)] {
@@ -64,8 +64,8 @@ fn a_permit_goes_to_the_next_of_its_key_and_a_repeated_claim_keeps_its_place() {
 #[test]
 fn a_late_request_takes_no_permit_away() {
     with_rule(&rule(1), |world| {
-        claim(world, "a", 5, "x");
-        claim(world, "b", 1, "x");
+        reserve(world, "a", 5, "x");
+        reserve(world, "b", 1, "x");
         world.ask(request("a", 4, None));
         world.ask(request("a", 3, Some("y")));
         world.until(600);
@@ -76,7 +76,7 @@ fn a_late_request_takes_no_permit_away() {
 #[test]
 fn a_queue_finds_out_that_a_holder_is_gone_or_that_its_limit_has_changed() {
     with_rule(&rule(4), |world| {
-        ["a", "b", "c", "d", "e", "f"].into_iter().for_each(|id| claim(world, id, 1, "x"));
+        ["a", "b", "c", "d", "e", "f"].into_iter().for_each(|id| reserve(world, id, 1, "x"));
         world.log.clear();
         world.holders.remove("d");
         world.until(30);
@@ -92,7 +92,7 @@ fn a_queue_finds_out_that_a_holder_is_gone_or_that_its_limit_has_changed() {
 fn a_rate_holds_although_permits_come_free_together() {
     let rate = Some(proto::Duration { seconds: 10, nanos: 0 });
     with_rule(&LimitRule { rate: 1, rate_period: rate, ..rule(2) }, |world| {
-        ["a", "b", "c", "d"].into_iter().for_each(|id| claim(world, id, 1, "x"));
+        ["a", "b", "c", "d"].into_iter().for_each(|id| reserve(world, id, 1, "x"));
         world.until(100);
         end(world, "a", 1);
         end(world, "b", 1);
@@ -110,7 +110,7 @@ fn a_higher_rate_forgets_the_debt_of_the_lower_one() {
         ..rule(0)
     };
     with_rule(&per(3600), |world| {
-        ["a", "b", "c"].into_iter().for_each(|id| claim(world, id, 1, "x"));
+        ["a", "b", "c"].into_iter().for_each(|id| reserve(world, id, 1, "x"));
         world.set_limits([per(1)]);
         world.until(60);
         world.has_run(&["a(1) at 0", "b(1) at 0", "c(1) at 6"]);

@@ -33,7 +33,7 @@ use crate::machine::{Origin, Reply};
 use crate::values::ids::{EventId, Now};
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
-use crate::workflows::workflow::cron::hand_over;
+use crate::workflows::workflow::cron::carry_over;
 use crate::workflows::workflow::input::{Input, ResetMark};
 use crate::workflows::workflow::record::{Change, ChangeKind, Created, Record, ResetFrom, Stored};
 use crate::workflows::workflow::state::State;
@@ -312,7 +312,7 @@ fn created(
         taken_updates: start.taken_updates.clone(),
         earlier_starts: start.earlier_starts.clone(),
         cron_start: start.cron_start.clone(),
-        cron: hand_over::to_reset(base, current, time),
+        cron: carry_over::to_reset(base, current, time),
     }
 }
 

@@ -1,10 +1,10 @@
 //! A cron workflow as recurring work (docs/internals/recurring-work.md). Its open run has the health and the last runs of the chain.
 //!
 //! - [`status`]: the due time that a run is for. [`runs`]: how the earlier runs are stored.
-//! - [`hand_over`]: what the next run gets. [`pause`]: a pause that outlasts a run.
+//! - [`carry_over`]: what the next run gets. [`pause`]: a pause that outlasts a run.
 //! - [`listing`]: what the index row and the API show.
 
-pub(super) mod hand_over;
+pub(super) mod carry_over;
 pub(super) mod listing;
 pub(super) mod pause;
 mod runs;

@@ -21,9 +21,9 @@ fn frees_at_once(ending: &str) -> bool {
     };
     script.play("start").unwrap();
     let offer = script.world.runs[0].workflow_offer.clone().unwrap();
-    let claim = follow(&script, &mut [Effect::OfferWorkflowTask(offer)]).remove(0);
+    let reservation = follow(&script, &mut [Effect::OfferWorkflowTask(offer)]).remove(0);
     script.play(ending).unwrap();
-    follow(&script, &mut []).remove(0).ticket == claim.ticket
+    follow(&script, &mut []).remove(0).ticket == reservation.ticket
 }
 
 #[test]

@@ -46,7 +46,9 @@ impl Shard {
                 offers.push(offer);
                 self.hold(commit, Release::Effects(key, offers, None));
             }
-            Granted::ClaimAgain(claim) => self.hold(commit, to_bus(key.namespace, claim)),
+            Granted::ReserveAgain(reservation) => {
+                self.hold(commit, to_bus(key.namespace, reservation))
+            }
             Granted::InUse => {}
             Granted::NotNeeded => answer = MessageAnswer::NotFound(()),
         }

@@ -24,7 +24,7 @@ use crate::values::earlier_starts::{self, EarlierStart};
 use crate::values::ids::Now;
 use crate::values::rejection::Rejection;
 use crate::workflows::workflow::command::json_string;
-use crate::workflows::workflow::cron::hand_over;
+use crate::workflows::workflow::cron::carry_over;
 use crate::workflows::workflow::input::UpdateWorkflow;
 use crate::workflows::workflow::record::{CronLog, TakenRequest};
 use crate::workflows::workflow::state::{FirstTask, State};
@@ -238,7 +238,7 @@ impl StartParts {
         self.earlier_starts =
             earlier_starts::for_next(own_start(state), &state.core.start.earlier_starts, now.time);
         if !self.start.cron_schedule.is_empty() {
-            self.cron = hand_over::of_replaced(state, &self.start.cron_schedule, now.time);
+            self.cron = carry_over::of_replaced(state, &self.start.cron_schedule, now.time);
         }
     }
 

@@ -17,7 +17,7 @@ use crate::routing::matching::WorkerId;
 use crate::values::ids::Now;
 use crate::values::time::{Timestamp, duration, wire};
 use crate::workflows::workflow::client::{signal, update};
-use crate::workflows::workflow::cron::hand_over::move_on;
+use crate::workflows::workflow::cron::carry_over::move_on;
 use crate::workflows::workflow::open::Opening;
 use crate::workflows::workflow::{open, started_task};
 

@@ -47,7 +47,7 @@ impl Counts {
 }
 
 /// What an admitted call needs of the quotas.
-pub struct Claim {
+pub struct CallCost {
     charge: Charge,
     namespace: Option<Arc<Namespace>>,
     /// The execution that the call may open.
@@ -84,14 +84,14 @@ fn is_output(request: &dyn Any, about: &About<'_>) -> bool {
 
 impl Frontend {
     /// `None` if no quota can refuse the call.
-    pub fn claim(
+    pub fn cost(
         &self,
         counts: Counts,
         request: &dyn Any,
         metadata: &Metadata,
         entry: Option<&Entry>,
         about: &About<'_>,
-    ) -> Option<Box<Claim>> {
+    ) -> Option<Box<CallCost>> {
         let caller = &metadata.caller;
         // A batch operation waits before each call instead (`Quotas::pace_batch`).
         if counts == Counts::Never
@@ -128,20 +128,20 @@ impl Frontend {
             namespace: namespace.as_ref().map(|namespace| (namespace.id, in_namespace)),
             caller: caller.connection().map(|_| (Arc::clone(&metadata.principal.name), cost)),
         };
-        Some(Box::new(Claim { charge, namespace, opens }))
+        Some(Box::new(CallCost { charge, namespace, opens }))
     }
 
     /// What a request to a Nexus handler over HTTP needs.
-    pub fn claim_of_nexus(&self, metadata: &Metadata, entry: &Entry) -> Option<Box<Claim>> {
-        self.claim(Counts::AsRequest, &(), metadata, Some(entry), &About::Nothing)
+    pub fn cost_of_nexus(&self, metadata: &Metadata, entry: &Entry) -> Option<Box<CallCost>> {
+        self.cost(Counts::AsRequest, &(), metadata, Some(entry), &About::Nothing)
     }
 
     /// Counts a call until the result is dropped.
     ///
     /// # Errors
     /// RESOURCE_EXHAUSTED if a quota refuses it, UNAVAILABLE if the store cannot count open executions.
-    pub async fn within_quotas(&self, claim: Claim) -> Result<InProgress, WireError> {
-        let Claim { charge, namespace, opens } = claim;
+    pub async fn within_quotas(&self, cost: CallCost) -> Result<InProgress, WireError> {
+        let CallCost { charge, namespace, opens } = cost;
         let is_open = async {
             let (Some(namespace), Some((kind, id))) = (&namespace, opens) else { return false };
             self.is_open(namespace, kind, id).await.unwrap_or(false)

@@ -28,14 +28,14 @@ struct Handed {
 }
 
 #[derive(Default)]
-pub(super) struct HandOvers {
+pub(super) struct Deliveries {
     /// By the id of the call.
     asked: BTreeMap<u64, Asked>,
     /// By token.
     handed: BTreeMap<String, Handed>,
 }
 
-impl HandOvers {
+impl Deliveries {
     /// A call begins.
     pub(super) fn ask(&mut self, operation: &Operation) {
         let take = match &operation.kind {
