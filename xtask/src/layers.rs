@@ -20,7 +20,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("net", &["base", "tls-trust"]),
     ("base", &["proto", "text"]),
     ("chunks", &["engine", "store"]),
-    ("engine", &["sdk-failures", "due-times", "filter"]),
+    ("engine", &["sdk-failures", "due-times", "filter", "codegen"]),
     ("store", &["filter", "tls-trust"]),
     ("mcp", &["base", "client", "runbooks"]),
     ("ui", &["base", "client", "sdk-failures", "runbooks", "due-times"]),
@@ -30,6 +30,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("client", &["proto", "tls-trust"]),
     ("tls-trust", &[]),
     ("proto", &[]),
+    ("codegen", &[]),
     ("text", &[]),
     ("filter", &["text"]),
 ];

@@ -1,7 +1,7 @@
 //! What the engine stores, sends to other executions and gives to clients as tokens. `build.rs` generates these types
 //! from the schemas in `proto/` (docs/internals/stored-formats.md). Their methods are where the rules are.
 
-#![allow(clippy::all, unreachable_pub)]
+#![allow(clippy::all, rustdoc::all, unreachable_pub)]
 
 include!(concat!(env!("OUT_DIR"), "/formats.rs"));
 
