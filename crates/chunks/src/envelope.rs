@@ -8,6 +8,7 @@ use engine::workflows::workflow::record::{LeftOut, Stored};
 use prost::Message;
 use prost::encoding::{decode_varint, encode_varint};
 
+pub(crate) use crate::schemas::envelope::{Block, Envelope, Input, Part};
 use crate::{Error, View};
 
 /// No protobuf begins with 0, and no snapshot has this version.
@@ -20,76 +21,6 @@ pub(crate) const OWN: u64 = 0;
 
 /// The first 16 bytes of the SHA-256 of a chunk.
 pub(crate) type Hash = [u8; 16];
-
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Envelope {
-    /// Its chunks. The offsets of segments count through all blocks, uncompressed. Only the copy of a reset has more than one.
-    #[prost(message, repeated, tag = "1")]
-    pub(crate) blocks: Vec<Block>,
-    /// The lean `History`.
-    #[prost(message, required, tag = "2")]
-    pub(crate) events: Part,
-    /// The record without its history, or the lean snapshot.
-    #[prost(message, required, tag = "3")]
-    pub(crate) rest: Part,
-    #[prost(message, repeated, tag = "4")]
-    pub(crate) inputs: Vec<Input>,
-    #[prost(int64, tag = "5")]
-    pub(crate) first_event_id: EventId,
-    #[prost(uint32, tag = "6")]
-    pub(crate) event_count: u32,
-    /// As in [`Stored`].
-    #[prost(sint64, repeated, tag = "7")]
-    pub(crate) saved: Vec<i64>,
-    /// Only in a snapshot: the hashes of the run's index.
-    #[prost(bytes = "bytes", tag = "8")]
-    pub(crate) known_hashes: Bytes,
-    /// For each of them: its record, its offset, its length, and the last record that used it.
-    #[prost(uint64, repeated, tag = "9")]
-    pub(crate) known_places: Vec<u64>,
-    /// Only in a snapshot: the record of each input that it leaves out, by the scheduled event.
-    #[prost(btree_map = "int64, uint64", tag = "10")]
-    pub(crate) input_records: std::collections::BTreeMap<EventId, u64>,
-}
-
-/// Chunks, one after the other.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Block {
-    /// A frame of zstd; the chunks themselves if it has their size.
-    #[prost(bytes = "bytes", tag = "1")]
-    pub(crate) bytes: Bytes,
-    #[prost(uint32, repeated, tag = "2")]
-    pub(crate) lengths: Vec<u32>,
-    #[prost(bytes = "bytes", tag = "3")]
-    pub(crate) hashes: Bytes,
-}
-
-/// Some bytes of the record: either as they are, or as segments.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Part {
-    #[prost(bytes = "bytes", tag = "1")]
-    literal: Bytes,
-    /// Three varints for each. A reader that only wants the envelope's chunks does not decode them.
-    #[prost(bytes = "bytes", tag = "2")]
-    segments: Bytes,
-    /// Of the bytes that the segments give.
-    #[prost(uint64, tag = "3")]
-    size: u64,
-    #[prost(fixed32, tag = "4")]
-    checksum: u32,
-}
-
-/// The encoded `Payloads` that the lean history leaves out of an event.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Input {
-    #[prost(int64, tag = "1")]
-    pub(crate) scheduled_event_id: EventId,
-    /// As in [`LeftOut`].
-    #[prost(int64, tag = "2")]
-    pub(crate) left_out: i64,
-    #[prost(message, required, tag = "3")]
-    pub(crate) part: Part,
-}
 
 /// Bytes in the chunks of one record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

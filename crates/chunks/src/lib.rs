@@ -20,6 +20,13 @@ mod wire;
 #[cfg(test)]
 mod tests;
 
+/// Generated from the schemas in `proto/`.
+#[allow(clippy::all, rustdoc::all, unreachable_pub)]
+mod schemas {
+    include!(concat!(env!("OUT_DIR"), "/formats.rs"));
+    pub use self::steadfast::*;
+}
+
 use bytes::Bytes;
 use store::StoreError;
 

@@ -8,20 +8,10 @@ use prost::Message;
 use store::{Store, StoreError};
 use text::duration::rounded;
 
+pub(crate) use crate::schemas::upkeep::Keep;
+
 const NOTE: &str = "cold/keep";
 const GRACE: Duration = Duration::from_secs(24 * 3600);
-
-/// The spans are in milliseconds.
-#[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct Keep {
-    #[prost(uint64, tag = "1")]
-    in_force: u64,
-    #[prost(uint64, tag = "2")]
-    wanted: u64,
-    /// When the flag got its value, in nanoseconds since the epoch.
-    #[prost(sfixed64, tag = "3")]
-    since: i64,
-}
 
 impl Keep {
     pub(crate) async fn read(store: &dyn Store) -> Result<Option<Self>, StoreError> {

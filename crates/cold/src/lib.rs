@@ -43,6 +43,13 @@ mod strangers;
 mod tiered;
 mod work;
 
+/// Generated from the schemas in `proto/`.
+#[allow(clippy::all, rustdoc::all, unreachable_pub)]
+mod schemas {
+    include!(concat!(env!("OUT_DIR"), "/formats.rs"));
+    pub use self::steadfast::*;
+}
+
 pub use object_store;
 
 pub use self::archive::{Archive, Listing};

@@ -17,6 +17,7 @@ use crate::doubt::{Cause, Doubt};
 use crate::failure::Failure;
 use crate::owner_record::OwnerRecord;
 use crate::pack_index::first_id_at;
+use crate::schemas::upkeep::Claim;
 use crate::status::Witness;
 use crate::{Bucket, Cold, PackName, strangers};
 
@@ -36,22 +37,6 @@ const SETTLED_AFTER: Duration = RENEW_EVERY.saturating_mul(2);
 const UNSETTLED: &str = "this site has only just become active, and the other one may still work and need the packs. This ends \
     20 minutes after the server has written the switch into all buckets, or with `steadfast cold adopt`. The log names a bucket that \
     takes no writes";
-
-/// What the database has last written into its buckets.
-#[derive(Clone, PartialEq, Message)]
-struct Claim {
-    #[prost(message, optional, tag = "1")]
-    record: Option<OwnerRecord>,
-    /// Sorted.
-    #[prost(string, repeated, tag = "2")]
-    urls: Vec<String>,
-    /// When the counter last grew, in nanoseconds since the epoch.
-    #[prost(sfixed64, tag = "3")]
-    renewed: i64,
-    /// When it has first seen the last switch of sites, in nanoseconds since the epoch. 0 after an adoption.
-    #[prost(sfixed64, tag = "4")]
-    switched: i64,
-}
 
 impl Claim {
     fn why_unsettled(&self, now: Timestamp) -> Option<String> {

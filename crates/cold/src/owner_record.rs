@@ -6,30 +6,7 @@ use prost::Message;
 use store::packs::Identity;
 
 use crate::doubt::Cause;
-
-/// The fields of an [`Identity`], and what the databases have done since.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct OwnerRecord {
-    #[prost(string, tag = "1")]
-    address: String,
-    #[prost(uint64, tag = "2")]
-    object: u64,
-    #[prost(uint64, optional, tag = "3")]
-    origin: Option<u64>,
-    #[prost(uint64, optional, tag = "4")]
-    started: Option<u64>,
-    #[prost(uint64, tag = "5")]
-    switches: u64,
-    /// It grows while the owner runs, in the bucket and in the database.
-    #[prost(uint64, tag = "6")]
-    pub(crate) renewals: u64,
-    /// It grows in both with each `cold adopt`.
-    #[prost(uint64, tag = "7")]
-    pub(crate) adoptions: u64,
-    /// When a site that has lost the bucket was last seen at work, in nanoseconds since the epoch.
-    #[prost(sfixed64, tag = "8")]
-    pub(crate) contested: i64,
-}
+pub(crate) use crate::schemas::upkeep::OwnerRecord;
 
 impl OwnerRecord {
     /// With the counters of the record that the database has last written.

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use engine::execution::COLD_KINDS;
 use engine::values::time::Timestamp;
 use prost::Message;
@@ -15,6 +14,7 @@ use store::{ExecutionKey, Store, StoreError};
 use uuid::Uuid;
 
 use crate::Summary;
+pub(crate) use crate::schemas::pack::Note;
 
 /// The runs of one query.
 pub(crate) const RUNS_PAGE: usize = 512;
@@ -23,20 +23,6 @@ const PACKS_PAGE: usize = 64;
 /// The runs whose journals one query reads to learn whether they exist. Most of them do not.
 const JOURNALS_PAGE: usize = 16;
 pub(crate) const ALL_SLOTS: Range<u16> = 0..u16::MAX;
-
-/// What the mover and the garbage collector write into a pack's row.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Note {
-    /// The node that uploads it.
-    #[prost(bytes = "bytes", tag = "1")]
-    pub(crate) uploader: Bytes,
-    /// For an archive: no pointer names it, and none ever will.
-    #[prost(bool, tag = "2")]
-    pub(crate) is_recalled: bool,
-    /// For an archive: the ids of the runs that were gone before it became one. Only backups may read them.
-    #[prost(bytes = "vec", repeated, tag = "3")]
-    pub(crate) excluded: Vec<Vec<u8>>,
-}
 
 impl Note {
     pub(crate) fn of(row: &Pack) -> Self {

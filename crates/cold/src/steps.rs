@@ -13,6 +13,7 @@ use uuid::Uuid;
 use crate::Cold;
 use crate::failure::Failure;
 use crate::pack_index::PackIndex;
+pub(crate) use crate::schemas::upkeep::Position;
 
 /// A step begins no more work after this time, or with this many findings.
 const STEP_TIME: Duration = Duration::from_secs(2);
@@ -78,29 +79,6 @@ impl FindingKind {
     pub fn is_fault(self) -> bool {
         matches!(self, Self::Missing | Self::Damaged | Self::Lost | Self::Unerased)
     }
-}
-
-/// Where the last step has ended. Each command uses the fields that it needs.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Position {
-    /// From 1, so that no token is empty.
-    #[prost(uint32, tag = "1")]
-    pub(crate) phase: u32,
-    #[prost(bytes = "vec", tag = "2")]
-    namespace: Vec<u8>,
-    /// Of the last pack or run.
-    #[prost(bytes = "vec", tag = "3")]
-    id: Vec<u8>,
-    /// Of a kind, or of a bucket.
-    #[prost(uint32, tag = "4")]
-    pub(crate) index: u32,
-    #[prost(int64, tag = "5")]
-    close_time: i64,
-    #[prost(int64, tag = "6")]
-    start_time: i64,
-    /// Of the last object.
-    #[prost(string, tag = "7")]
-    pub(crate) key: String,
 }
 
 impl Position {

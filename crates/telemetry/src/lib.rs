@@ -10,3 +10,10 @@ pub mod audit;
 pub mod call_context;
 pub mod metrics;
 pub mod traces;
+
+/// Generated from the schemas in `proto/`.
+#[allow(clippy::all, rustdoc::all, unreachable_pub)]
+mod schemas {
+    include!(concat!(env!("OUT_DIR"), "/formats.rs"));
+    pub use self::steadfast::*;
+}

@@ -8,10 +8,15 @@ use std::io::{self, BufRead, ErrorKind, Read, Write};
 
 use bytes::Bytes;
 use engine::execution::Kind;
-use prost::{Message, Oneof};
+use prost::Message;
 use ring::digest::{Context, SHA256};
 use store::{AuditEntry, Dumped, ExecutionKey, NewRecord, Part, Row, Snapshot};
 use uuid::Uuid;
+
+use crate::schemas::export::stored_part::Kind as PartKind;
+use crate::schemas::export::{
+    Audit, Block, Epoch, Execution, Named, Numbered, OwnedRow, StoredPart,
+};
 
 const NAME: &str = "steadfast export ";
 /// Grows when older programs would misread an export. A new field that they may ignore needs no new version.
@@ -171,136 +176,6 @@ fn checksum(before: &[u8], block: &[u8]) -> Vec<u8> {
     sum.update(before);
     sum.update(block);
     sum.finish().as_ref().to_vec()
-}
-
-#[derive(Message)]
-struct Block {
-    #[prost(message, repeated, tag = "1")]
-    parts: Vec<StoredPart>,
-    #[prost(bool, tag = "2")]
-    is_last: bool,
-}
-
-#[derive(Message)]
-struct StoredPart {
-    #[prost(oneof = "PartKind", tags = "1, 2, 3, 4, 5, 6, 7")]
-    kind: Option<PartKind>,
-}
-
-/// A [`Part`]. The fields of its messages are those of the store's types.
-#[derive(Oneof)]
-enum PartKind {
-    #[prost(message, tag = "1")]
-    Note(Named),
-    #[prost(message, tag = "2")]
-    Epoch(Epoch),
-    #[prost(message, tag = "3")]
-    Entry(Named),
-    #[prost(message, tag = "4")]
-    Audit(Audit),
-    #[prost(message, tag = "5")]
-    Execution(Box<Execution>),
-    #[prost(message, tag = "6")]
-    Record(Numbered),
-    #[prost(message, tag = "7")]
-    OwnedRow(OwnedRow),
-}
-
-#[derive(Message)]
-struct OwnedRow {
-    #[prost(bytes = "bytes", tag = "1")]
-    key: Bytes,
-    #[prost(bytes = "bytes", tag = "2")]
-    value: Bytes,
-}
-
-#[derive(Message)]
-struct Named {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(bytes = "bytes", tag = "2")]
-    bytes: Bytes,
-}
-
-#[derive(Message)]
-struct Numbered {
-    #[prost(uint64, tag = "1")]
-    seq: u64,
-    #[prost(bytes = "bytes", tag = "2")]
-    bytes: Bytes,
-}
-
-#[derive(Message)]
-struct Epoch {
-    #[prost(uint32, tag = "1")]
-    shard: u32,
-    #[prost(uint64, tag = "2")]
-    epoch: u64,
-}
-
-#[derive(Message)]
-struct Audit {
-    #[prost(sfixed64, tag = "1")]
-    time: i64,
-    #[prost(bytes = "bytes", tag = "2")]
-    namespace: Bytes,
-    #[prost(bool, tag = "3")]
-    is_refusal: bool,
-    #[prost(string, tag = "4")]
-    principal: String,
-    #[prost(string, tag = "5")]
-    action: String,
-    #[prost(string, tag = "6")]
-    subject: String,
-    #[prost(bytes = "bytes", tag = "7")]
-    rest: Bytes,
-}
-
-#[derive(Message)]
-struct Execution {
-    #[prost(uint32, tag = "1")]
-    slot: u32,
-    #[prost(bytes = "bytes", tag = "2")]
-    namespace: Bytes,
-    #[prost(uint32, tag = "3")]
-    kind: u32,
-    /// This, the parent and the root are an id and a run id.
-    #[prost(message, required, tag = "4")]
-    run: Named,
-    #[prost(message, optional, tag = "5")]
-    parent: Option<Named>,
-    #[prost(message, required, tag = "6")]
-    root: Named,
-    #[prost(bool, tag = "7")]
-    current: bool,
-    #[prost(int32, tag = "8")]
-    status: i32,
-    #[prost(string, tag = "9")]
-    workflow_type: String,
-    #[prost(string, tag = "10")]
-    task_queue: String,
-    #[prost(sfixed64, tag = "11")]
-    start_time: i64,
-    #[prost(sfixed64, tag = "12")]
-    execution_time: i64,
-    #[prost(sfixed64, optional, tag = "13")]
-    close_time: Option<i64>,
-    #[prost(int64, tag = "14")]
-    history_length: i64,
-    #[prost(int64, tag = "15")]
-    history_size: i64,
-    #[prost(int64, tag = "16")]
-    state_transition_count: i64,
-    #[prost(bytes = "bytes", tag = "17")]
-    memo: Bytes,
-    #[prost(bytes = "bytes", tag = "18")]
-    search_attributes: Bytes,
-    #[prost(string, optional, tag = "19")]
-    division: Option<String>,
-    #[prost(sfixed64, optional, tag = "20")]
-    wake_at: Option<i64>,
-    #[prost(message, optional, tag = "21")]
-    snapshot: Option<Numbered>,
 }
 
 impl From<Part> for PartKind {

@@ -28,6 +28,13 @@ mod progress;
 mod target;
 pub mod temporal;
 
+/// Generated from the schemas in `proto/`.
+#[allow(clippy::all, rustdoc::all, unreachable_pub)]
+mod schemas {
+    include!(concat!(env!("OUT_DIR"), "/formats.rs"));
+    pub use self::steadfast::*;
+}
+
 pub use self::cold_runs::InBuckets;
 pub use self::counts::Counts;
 pub use self::error::MoveError;

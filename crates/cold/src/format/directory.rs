@@ -9,6 +9,7 @@ use store::{ExecutionKey, Row};
 use uuid::Uuid;
 
 use super::{Damage, PackName, Place};
+use crate::schemas::pack::{StoredEntry, StoredRun};
 
 /// A list of archived runs reads whole directories, and the pack index has four bytes for each run.
 pub const PACK_RUNS_MAX: usize = 4096;
@@ -49,58 +50,6 @@ impl Entry {
         copy.row.search_attributes = Bytes::copy_from_slice(&self.row.search_attributes);
         copy
     }
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct StoredEntry {
-    #[prost(message, required, tag = "1")]
-    run: StoredRun,
-    #[prost(uint32, tag = "2")]
-    slot: u32,
-    #[prost(uint32, tag = "3")]
-    kind: u32,
-    #[prost(uint32, tag = "4")]
-    first_block: u32,
-    #[prost(uint32, tag = "5")]
-    blocks: u32,
-    #[prost(uint64, tag = "6")]
-    last_seq: u64,
-    #[prost(int32, tag = "7")]
-    status: i32,
-    #[prost(string, tag = "8")]
-    workflow_type: String,
-    #[prost(string, tag = "9")]
-    task_queue: String,
-    #[prost(sfixed64, tag = "10")]
-    start_time: i64,
-    #[prost(sfixed64, tag = "11")]
-    execution_time: i64,
-    #[prost(sfixed64, optional, tag = "12")]
-    close_time: Option<i64>,
-    #[prost(int64, tag = "13")]
-    history_length: i64,
-    #[prost(int64, tag = "14")]
-    history_size: i64,
-    #[prost(int64, tag = "15")]
-    state_transition_count: i64,
-    #[prost(message, optional, tag = "16")]
-    parent: Option<StoredRun>,
-    #[prost(message, required, tag = "17")]
-    root: StoredRun,
-    #[prost(bytes = "bytes", tag = "18")]
-    memo: Bytes,
-    #[prost(bytes = "bytes", tag = "19")]
-    search_attributes: Bytes,
-    #[prost(string, optional, tag = "20")]
-    division: Option<String>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct StoredRun {
-    #[prost(string, tag = "1")]
-    id: String,
-    #[prost(bytes = "vec", tag = "2")]
-    run_id: Vec<u8>,
 }
 
 impl StoredRun {

@@ -10,6 +10,7 @@ use flate2::write::DeflateEncoder;
 use prost::Message;
 
 use super::{Block, CUT_SHORT, Damage, Directory, PackName, Place, directory, take};
+use crate::schemas::pack::{Head, Part};
 
 const MAGIC: &[u8] = b"SFPACK";
 const VERSION: u16 = 1;
@@ -19,38 +20,6 @@ const PREFIX_BYTES: usize = 16;
 const HEAD_BYTES_MAX: usize = 4 << 20;
 /// The limit for a block or a directory before compression.
 pub(super) const PART_BYTES_MAX: usize = 257 << 20;
-
-#[derive(Clone, PartialEq, Message)]
-struct Head {
-    /// The object's name, so that a copy under another name is not taken for that pack.
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, tag = "2")]
-    namespace_name: String,
-    #[prost(sfixed64, tag = "3")]
-    first_close_time: i64,
-    #[prost(sfixed64, tag = "4")]
-    last_close_time: i64,
-    #[prost(message, required, tag = "5")]
-    directory: Part,
-    #[prost(message, repeated, tag = "6")]
-    blocks: Vec<Part>,
-}
-
-/// The directory, or a block.
-#[derive(Clone, Copy, PartialEq, Message)]
-struct Part {
-    #[prost(uint32, tag = "1")]
-    length: u32,
-    #[prost(uint32, tag = "2")]
-    inflated_length: u32,
-    /// Of the compressed bytes.
-    #[prost(fixed32, tag = "3")]
-    checksum: u32,
-    /// The sequence number with which a block begins.
-    #[prost(uint64, tag = "4")]
-    first_seq: u64,
-}
 
 impl Part {
     /// Appends the compressed bytes to `out`.

@@ -6,30 +6,12 @@ use store::packs::Pack;
 use uuid::Uuid;
 
 use super::{Entry, PackName};
+pub use crate::schemas::pack::Summary;
 
 /// With these, the Bloom filter lets one in 2,000 foreign ids pass.
 const BYTES_PER_ID: usize = 2;
 const BITS_SET_PER_ID: u64 = 11;
 const FILTER_BYTES_MIN: usize = 32;
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Summary {
-    #[prost(uint32, tag = "1")]
-    pub generation: u32,
-    /// What the mover and the garbage collector remember of the pack.
-    #[prost(bytes = "bytes", tag = "2")]
-    pub note: Bytes,
-    #[prost(bytes = "vec", tag = "3")]
-    least_run_id: Vec<u8>,
-    #[prost(bytes = "vec", tag = "4")]
-    greatest_run_id: Vec<u8>,
-    /// A Bloom filter of all workflow ids and run ids. An empty one rules out nothing.
-    #[prost(bytes = "bytes", tag = "5")]
-    filter: Bytes,
-    /// Each run has a division, so only a list that names one shows any.
-    #[prost(bool, tag = "6")]
-    pub(crate) is_hidden: bool,
-}
 
 impl PackName {
     /// The generation that the pack index names.

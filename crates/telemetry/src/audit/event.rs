@@ -11,6 +11,7 @@ use smol_str::SmolStr;
 use uuid::Uuid;
 
 use super::text::{DETAIL_MAX, harmless};
+use crate::schemas::audit::Rest;
 
 /// Something that a caller did, or tried. The texts may be anything that the caller has sent, except payloads and secrets.
 #[derive(Debug, Clone, Default)]
@@ -30,22 +31,6 @@ pub struct Event {
     pub address: Option<IpAddr>,
     /// The name that the caller's program gave.
     pub client: SmolStr,
-}
-
-/// The stored fields that lists do not filter by.
-#[derive(Message)]
-struct Rest {
-    #[prost(string, tag = "1")]
-    namespace: String,
-    #[prost(string, tag = "2")]
-    detail: String,
-    /// 4 or 16 bytes, or none.
-    #[prost(bytes = "vec", tag = "3")]
-    address: Vec<u8>,
-    #[prost(string, tag = "4")]
-    client: String,
-    #[prost(int64, tag = "5")]
-    repeats: i64,
 }
 
 impl Rest {

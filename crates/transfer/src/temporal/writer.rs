@@ -19,26 +19,11 @@ use prost::Message;
 use store::{ExecutionKey, Loaded, NewRecord, RecordRange, Snapshot, StoreError, Write};
 use uuid::Uuid;
 
+pub(super) use crate::schemas::notes::Note;
 use crate::target::Target;
 
 /// An open execution with more records gets a snapshot.
 const SNAPSHOT_RECORDS: usize = 64;
-
-/// The note of an execution that was imported while it was open.
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct Note {
-    /// The value of [`UNSERVED`](crate::notes::UNSERVED) at that time.
-    #[prost(bytes = "bytes", tag = "1")]
-    unserved: Bytes,
-    /// The id of the workflow or the schedule.
-    #[prost(string, tag = "2")]
-    pub(super) id: String,
-    /// How many events and transitions the run had there.
-    #[prost(int64, tag = "3")]
-    pub(super) history_length: i64,
-    #[prost(int64, tag = "4")]
-    pub(super) transitions: i64,
-}
 
 /// The beginning of the keys of a namespace's notes.
 pub(super) fn notes_of(namespace: Uuid) -> String {
