@@ -8,46 +8,17 @@ use std::time::Duration;
 
 use engine::values::time::Timestamp;
 use node::registry::{Entries, Entry};
-use prost::Message;
-use proto::steadfast::api::v1::KeyPurpose;
 use uuid::Uuid;
 
 use super::principal::{Grant, Place, Principal, Role};
+pub(crate) use crate::schemas::accounts::Record;
 
 const LAST_USE_PRECISION: Duration = Duration::from_millis(10);
 
 pub type Accounts = Entries<Account>;
 
-/// Times are in nanoseconds since the epoch.
-#[derive(Clone, PartialEq, Message)]
-pub struct Record {
-    #[prost(string, tag = "1")]
-    pub name: String,
-    #[prost(message, repeated, tag = "2")]
-    pub grants: Vec<StoredGrant>,
-    #[prost(sfixed64, tag = "3")]
-    pub create_time: i64,
-    #[prost(string, tag = "4")]
-    pub creator: String,
-    /// Only users have one.
-    #[prost(string, optional, tag = "5")]
-    pub password_hash: Option<String>,
-    /// Only API keys have one.
-    #[prost(string, optional, tag = "6")]
-    pub key_digest: Option<String>,
-    #[prost(sfixed64, optional, tag = "7")]
-    pub expire_time: Option<i64>,
-    /// The id of the namespace whose admins manage this API key. Without one, only admins of the server do.
-    #[prost(bytes = "vec", optional, tag = "8")]
-    pub owner: Option<Vec<u8>>,
-    #[prost(enumeration = "KeyPurpose", tag = "9")]
-    pub key_purpose: i32,
-    /// The secret of a signing key.
-    #[prost(string, optional, tag = "10")]
-    pub signing_key: Option<String>,
-}
-
-#[derive(Clone, PartialEq, Eq, Message)]
+/// Its schema is `steadfast.accounts.StoredGrant`. Users of the crate `steadfast` reach this type, and generated fields would be public.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct StoredGrant {
     /// The id of a namespace. Absent for all namespaces.
     #[prost(bytes = "vec", optional, tag = "1")]

@@ -1,22 +1,11 @@
 //! When API keys were last used. Each node of a cluster only sees its own callers, so it asks the others before it tells anybody.
 
-use std::collections::BTreeMap;
-
 use engine::values::time::Timestamp;
 use node::peers::{Kind, PeerRequest, Peers};
-use prost::Message;
 
 use super::control::AccessControl;
-
-#[derive(Clone, Copy, PartialEq, Message)]
-pub struct AskLastUses {}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct LastUses {
-    /// In nanoseconds since the epoch, by the name of the principal.
-    #[prost(btree_map = "string, sfixed64", tag = "1")]
-    times: BTreeMap<String, i64>,
-}
+pub use crate::schemas::accounts::AskLastUses;
+use crate::schemas::accounts::LastUses;
 
 impl PeerRequest for AskLastUses {
     const KIND: Kind = Kind::LastUses;

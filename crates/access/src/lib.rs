@@ -28,6 +28,13 @@ pub mod sign_in;
 mod signatures;
 mod stream_tokens;
 
+/// Generated from the schemas in `proto/`.
+#[allow(clippy::all, rustdoc::all, unreachable_pub)]
+mod schemas {
+    include!(concat!(env!("OUT_DIR"), "/formats.rs"));
+    pub use self::steadfast::*;
+}
+
 pub use self::accounts::{Account, Accounts, StoredGrant};
 pub use self::control::AccessOptions;
 pub use self::control::{AccessControl, Credential, OpenError};

@@ -18,6 +18,7 @@ use store::StoreError;
 use uuid::Uuid;
 
 use super::principal::{Grant, Place, Principal, Role};
+use crate::schemas::accounts::SigningKey;
 
 /// How each token begins.
 pub const STREAM_TOKEN_PREFIX: &str = "sfst_";
@@ -25,13 +26,6 @@ pub const STREAM_TOKEN_PREFIX: &str = "sfst_";
 const PRINCIPAL: &str = "stream-token";
 const KEY_NAME: &str = "1";
 const SUBJECT_BYTES: usize = 16;
-
-#[derive(Clone, PartialEq, Message)]
-#[prost(skip_debug)]
-struct SigningKey {
-    #[prost(bytes = "vec", tag = "1")]
-    bytes: Vec<u8>,
-}
 
 impl Entry for SigningKey {
     type Record = Self;

@@ -15,6 +15,7 @@ use store::StoreError;
 use store::packs::PackState;
 use uuid::Uuid;
 
+use crate::schemas::recall::Began;
 use crate::{Call, Frontend, WireError};
 
 /// Each token begins with this, because only an empty one means the first or the last step.
@@ -24,13 +25,6 @@ const RECALL: &str = "recall";
 /// While it is on, the nodes bring their cold runs back, and move none.
 #[derive(Clone)]
 pub struct RecallMode(Arc<Registry<Began>>);
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct Began {
-    /// In nanoseconds since the epoch.
-    #[prost(sfixed64, tag = "1")]
-    time: i64,
-}
 
 impl Entry for Began {
     type Record = Self;

@@ -8,12 +8,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{Credential, Grant, Place, Principal, Role};
+use access::{Credential, Grant, Place, Principal};
 use base::backoff::Backoff;
 use bytes::Bytes;
 use engine::routing::matching::{Rank, Steal};
 use node::peers::{Kind, PeerRequest, Peers, TransportError, id_of};
-use prost::Message;
 use rpc::connections::ClientConnection;
 use rpc::error::{Redirect, WireError};
 use rpc::frames;
@@ -23,6 +22,8 @@ use tokio::time::{Instant, timeout};
 use tonic::Code;
 
 use super::call::{Caller, Forwarded, Metadata};
+use crate::schemas::forward::ForwardedGrant;
+pub(crate) use crate::schemas::forward::{ForwardedAnswer, ForwardedCall};
 
 /// How long a call waits for a shard that moves or has no owner. A takeover needs less.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -30,74 +31,6 @@ const WAIT_MAX: Duration = Duration::from_secs(10);
 const MARGIN: Duration = Duration::from_secs(1);
 /// Between two attempts, unless the view changes.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(320));
-
-#[derive(Clone, PartialEq, Message)]
-pub struct ForwardedCall {
-    #[prost(string, tag = "1")]
-    pub service: String,
-    #[prost(string, tag = "2")]
-    pub method: String,
-    #[prost(bytes = "bytes", tag = "3")]
-    pub message: Bytes,
-    #[prost(uint64, optional, tag = "4")]
-    timeout_ms: Option<u64>,
-    /// The address of a client. Empty for other callers.
-    #[prost(string, tag = "5")]
-    address: String,
-    /// The identity and the namespace of a batch operation.
-    #[prost(string, optional, tag = "6")]
-    batch_identity: Option<String>,
-    #[prost(bytes = "vec", tag = "7")]
-    batch_namespace: Vec<u8>,
-    #[prost(string, tag = "8")]
-    principal: String,
-    #[prost(message, repeated, tag = "9")]
-    grants: Vec<ForwardedGrant>,
-    #[prost(string, tag = "10")]
-    client_name: String,
-    #[prost(string, tag = "11")]
-    client_version: String,
-    #[prost(bool, tag = "12")]
-    follows_next_run_id: bool,
-    #[prost(bool, tag = "13")]
-    is_person: bool,
-    /// As the header of W3C Trace Context. Empty if the call is not traced.
-    #[prost(string, tag = "14")]
-    trace_parent: String,
-    /// See [`Forwarded::best_other`].
-    #[prost(message, optional, tag = "15")]
-    best_other: Option<Rank>,
-    /// Whether a worker uses the client's connection.
-    #[prost(bool, tag = "30")]
-    has_polled: bool,
-}
-
-/// Without a name and an id, the role applies everywhere.
-#[derive(Clone, PartialEq, Message)]
-struct ForwardedGrant {
-    #[prost(enumeration = "Role", tag = "1")]
-    role: i32,
-    #[prost(bytes = "vec", optional, tag = "2")]
-    namespace_id: Option<Vec<u8>>,
-    #[prost(string, optional, tag = "3")]
-    namespace: Option<String>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct ForwardedAnswer {
-    #[prost(int32, tag = "1")]
-    code: i32,
-    /// The framed reply, if the code is OK.
-    #[prost(bytes = "bytes", tag = "2")]
-    reply: Bytes,
-    #[prost(string, tag = "3")]
-    error: String,
-    #[prost(message, optional, tag = "4")]
-    details: Option<proto::Any>,
-    /// The node does not have what the call needs, and has done nothing.
-    #[prost(bool, tag = "5")]
-    is_misrouted: bool,
-}
 
 /// Why a call has not reached the owner of its shard.
 #[derive(Debug, thiserror::Error)]

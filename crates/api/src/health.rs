@@ -1,6 +1,5 @@
 //! grpc.health.v1: clients ask for the status of the service before they continue. It is the status of `/readyz`.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +21,7 @@ use super::reply::{ReplyBody, failure, success};
 use super::rule::HEALTH;
 use super::table::{OPERATOR_SERVICE, WORKFLOW_SERVICE};
 use super::{Frontend, Metadata, reply};
+use crate::schemas::grpc_port::HealthListResponse;
 
 const SERVICES: [&str; 3] = ["", WORKFLOW_SERVICE, OPERATOR_SERVICE];
 /// How often a watched status is checked. The stop of the server is reported at once.
@@ -47,13 +47,6 @@ impl LastCheck {
         *last = Some((Instant::now(), status));
         status
     }
-}
-
-/// The response of List, which is newer than the definitions in the API.
-#[derive(Clone, PartialEq, prost::Message)]
-struct HealthListResponse {
-    #[prost(btree_map = "string, message", tag = "1")]
-    statuses: BTreeMap<String, HealthCheckResponse>,
 }
 
 pub(crate) async fn serve(

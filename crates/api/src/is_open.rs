@@ -8,33 +8,11 @@ use futures_util::future::BoxFuture;
 use node::outbound::functions::connect::Need;
 use node::peers::{self, PeerRequest, id_of};
 use node::registry::namespaces::NamespaceById as _;
-use prost::Message;
 use rpc::error::CallError;
 use uuid::Uuid;
 
 use crate::Frontend;
-
-#[derive(Clone, PartialEq, Message)]
-pub struct IsOpen {
-    #[prost(bytes = "vec", tag = "1")]
-    namespace: Vec<u8>,
-    /// The number of a [`Kind`].
-    #[prost(uint32, tag = "2")]
-    kind: u32,
-    #[prost(string, tag = "3")]
-    id: String,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct IsOpenAnswer {
-    #[prost(bool, tag = "1")]
-    is_open: bool,
-    #[prost(bool, tag = "2")]
-    is_unknown: bool,
-    /// Its shard begins no calls to apps.
-    #[prost(bool, tag = "3")]
-    is_draining: bool,
-}
+use crate::schemas::questions::{IsOpen, IsOpenAnswer};
 
 impl PeerRequest for IsOpen {
     const KIND: peers::Kind = peers::Kind::IsOpen;

@@ -79,6 +79,13 @@ mod worker;
 pub mod workers;
 mod workflow;
 
+/// Generated from the schemas in `proto/`.
+#[allow(clippy::all, rustdoc::all, unreachable_pub)]
+mod schemas {
+    include!(concat!(env!("OUT_DIR"), "/formats.rs"));
+    pub use self::steadfast::*;
+}
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,7 +7,7 @@ use super::method::Method;
 use super::rule::{DISPATCH_NEXUS_TASK, Rule};
 use super::table::{OPERATOR_SERVICE, STEADFAST_SERVICE};
 
-/// The field of a GetWorkflowExecutionHistoryRequest that makes it a long poll.
+/// The field of a `temporal.api.workflowservice.v1.GetWorkflowExecutionHistoryRequest` that makes it a long poll.
 #[derive(Clone, PartialEq, Message)]
 struct HistoryRequest {
     #[prost(bool, tag = "5")]

@@ -14,15 +14,13 @@ use store::{Store, StoreError};
 use tokio::time::Instant;
 
 use crate::registry::{Entries, Entry, Registries, Registry, put};
+use crate::schemas::registry::Raised;
 
 /// The key of the registry's entry.
 pub const RAISED: &str = "format/streams";
 
 /// For this long after a failure, callers get its error, and the store is not asked.
 const FAILURE_HOLDS: Duration = Duration::from_secs(1);
-
-#[derive(Clone, PartialEq, Message)]
-struct Raised {}
 
 impl Entry for Raised {
     type Record = Self;

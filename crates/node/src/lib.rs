@@ -32,6 +32,13 @@ pub mod tests;
 pub mod time_skipping;
 pub mod visibility;
 
+/// Generated from the schemas in `proto/`.
+#[allow(clippy::all, rustdoc::all, unreachable_pub)]
+mod schemas {
+    include!(concat!(env!("OUT_DIR"), "/formats.rs"));
+    pub use self::steadfast::*;
+}
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

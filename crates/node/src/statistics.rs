@@ -18,12 +18,13 @@ use clock::Clock;
 use engine::execution::Observation;
 use engine::explain::statistics::{HOUR, Hour, KEPT, POINT, number_of};
 use engine::values::time::Timestamp;
-use prost::Message;
 use store::{Store, StoreError};
 use tokio::sync::Notify;
 use uuid::Uuid;
 
 use peers::{Kind, PeerRequest, Peers, id_of};
+
+pub use crate::schemas::cluster::{AskHours, Hours};
 
 const PREFIX: &str = "statistics";
 /// Entries are read and deleted by days.
@@ -49,20 +50,6 @@ struct Recent {
     changed: bool,
     /// The day on which old entries were last deleted.
     cleaned: i64,
-}
-
-/// Asks a node for the hours of a namespace that it has in memory.
-#[derive(Clone, PartialEq, Message)]
-pub struct AskHours {
-    #[prost(bytes = "vec", tag = "1")]
-    namespace: Vec<u8>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Hours {
-    /// As the node would write them.
-    #[prost(btree_map = "string, bytes", tag = "1")]
-    entries: BTreeMap<String, Bytes>,
 }
 
 impl PeerRequest for AskHours {

@@ -17,6 +17,13 @@ mod piggyback;
 mod request;
 mod transport;
 
+/// Generated from the schemas in `proto/`.
+#[allow(clippy::all, rustdoc::all, unreachable_pub)]
+mod schemas {
+    include!(concat!(env!("OUT_DIR"), "/formats.rs"));
+    pub use self::steadfast::*;
+}
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};

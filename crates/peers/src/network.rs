@@ -27,6 +27,7 @@ use uuid::Uuid;
 
 use super::keys::Key;
 use super::transport::{PeerHandler, Transport, TransportError};
+pub use crate::schemas::membership::Contact;
 
 /// The time for a connection and its handshake.
 const CONNECT_TIME: Duration = Duration::from_secs(3);
@@ -43,28 +44,6 @@ const CONNECTION_WINDOW: u32 = 64 << 20;
 
 /// One of the [`Contact::settings`]. Only a node with access control has it.
 pub const AUTH: &str = "--auth";
-
-/// What [`Member::contact`] has.
-#[derive(Clone, PartialEq, Message)]
-pub struct Contact {
-    /// `HOST:PORT` of the cluster port.
-    #[prost(string, tag = "1")]
-    pub address: String,
-    #[prost(bytes = "bytes", tag = "2")]
-    key: Bytes,
-    /// The version of the node's program.
-    #[prost(string, tag = "3")]
-    pub version: String,
-    /// When the node joined, in nanoseconds since the epoch.
-    #[prost(sfixed64, optional, tag = "4")]
-    pub started: Option<i64>,
-    /// Digests of the settings that all nodes should have in common, by their names.
-    #[prost(btree_map = "string, string", tag = "5")]
-    pub settings: BTreeMap<String, String>,
-    /// Which kinds of executions it knows.
-    #[prost(uint32, tag = "6")]
-    level: u32,
-}
 
 /// The level of a node that knows queue sets.
 pub const JOBS_LEVEL: u32 = 1;

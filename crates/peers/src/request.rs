@@ -9,6 +9,7 @@ use prost::Message;
 use uuid::Uuid;
 
 use super::transport::TransportError;
+pub use crate::schemas::membership::{Refresh, Refreshed, Status};
 
 pub(crate) const ANSWERED: u8 = 0;
 const REFUSED: u8 = 1;
@@ -99,31 +100,9 @@ pub trait PeerRequest: Message + Default {
     type Response: Message + Default;
 }
 
-/// What a node says about itself: in a ping, and in the response to one.
-#[derive(Clone, Copy, PartialEq, Message)]
-pub struct Status {
-    #[prost(bool, tag = "1")]
-    pub holds_lease: bool,
-    #[prost(bool, tag = "2")]
-    pub is_leaving: bool,
-    #[prost(bool, tag = "3")]
-    pub is_cut_off: bool,
-}
-
 impl PeerRequest for Status {
     const KIND: Kind = Kind::Ping;
     type Response = Self;
-}
-
-/// Asks a node to read the members, the owners and the changes of the registry now.
-#[derive(Clone, Copy, PartialEq, Message)]
-pub struct Refresh {}
-
-#[derive(Clone, Copy, PartialEq, Message)]
-pub struct Refreshed {
-    /// The node could not read the database.
-    #[prost(bool, tag = "1")]
-    pub has_failed: bool,
 }
 
 impl PeerRequest for Refresh {

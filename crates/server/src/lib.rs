@@ -21,5 +21,12 @@ mod peer_requests;
 mod server;
 mod start;
 
+/// Generated from the schemas in `proto/`.
+#[allow(clippy::all, rustdoc::all, unreachable_pub)]
+mod schemas {
+    include!(concat!(env!("OUT_DIR"), "/formats.rs"));
+    pub use self::steadfast::*;
+}
+
 pub use self::options::{ClusterOptions, CodecOptions, Extras, Options, Ports, StartError};
 pub use self::server::{Api, Server, program};

@@ -15,12 +15,12 @@ use base::sync::{Mutex, lock};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use node::peers::{Kind, PeerRequest};
-use prost::Message;
 use ring::hmac;
 use tokio::time::Instant;
 
 use crate::changes::USER;
 use crate::control::AccessControl;
+pub use crate::schemas::sign_in::Spent;
 
 /// The allowances of one kind share this many places, by a hash that callers cannot predict. So strangers can neither make the table
 /// grow nor push an entry out of it.
@@ -44,21 +44,6 @@ enum Allowance<'a> {
     Browser(&'a str),
     /// The sign-ins of a principal, with any proof.
     SignIns(&'a str),
-}
-
-/// A wrong password, or a sign-in, on another node.
-#[derive(Clone, PartialEq, Message)]
-#[prost(skip_debug)]
-pub struct Spent {
-    /// What the guesser has typed as a name, or the principal that has signed in.
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, optional, tag = "2")]
-    network: Option<String>,
-    #[prost(string, optional, tag = "3")]
-    known_browser: Option<String>,
-    #[prost(bool, tag = "4")]
-    is_sign_in: bool,
 }
 
 impl PeerRequest for Spent {

@@ -12,13 +12,14 @@ use base::digest::Digest;
 use base::secret::Secret;
 use engine::values::time::Timestamp;
 use node::registry::{Entries, Entry, Registries, Registry, Write};
-use prost::Message;
 use store::StoreError;
 
 use super::token::{SessionId, SessionToken};
 use crate::control::Credential;
 use crate::jwt::Token;
-use crate::principal::{Grant, Place, Role};
+use crate::principal::{Grant, Place};
+use crate::schemas::sign_in::record::Proof;
+use crate::schemas::sign_in::{ClaimedGrant, Claims, Record};
 
 /// A further sign-in ends the session that was used least recently.
 const OF_PRINCIPAL_MAX: usize = 20;
@@ -51,57 +52,6 @@ impl Browser {
         let letters = user_agent.iter().filter(|byte| byte.is_ascii_alphabetic());
         Self(Digest::of(&letters.map(|byte| char::from(*byte)).collect::<String>()))
     }
-}
-
-/// Times are in nanoseconds since the epoch.
-#[derive(Clone, PartialEq, Message)]
-pub struct Record {
-    #[prost(string, tag = "1")]
-    principal: String,
-    #[prost(sfixed64, tag = "2")]
-    create_time: i64,
-    #[prost(sfixed64, tag = "3")]
-    use_time: i64,
-    #[prost(string, tag = "4")]
-    browser: String,
-    #[prost(oneof = "Proof", tags = "5, 6, 7")]
-    proof: Option<Proof>,
-    /// The access token of single sign-on, sealed with the session's token.
-    #[prost(bytes = "vec", optional, tag = "8")]
-    access_token: Option<Vec<u8>>,
-}
-
-#[derive(Clone, PartialEq, prost::Oneof)]
-enum Proof {
-    /// The digest of the password's hash.
-    #[prost(string, tag = "5")]
-    Password(String),
-    /// The digest of the API key.
-    #[prost(string, tag = "6")]
-    Key(String),
-    #[prost(message, tag = "7")]
-    Sso(Claims),
-}
-
-/// What the provider said at the sign-in.
-#[derive(Clone, PartialEq, Message)]
-struct Claims {
-    #[prost(message, repeated, tag = "1")]
-    grants: Vec<ClaimedGrant>,
-    #[prost(string, repeated, tag = "2")]
-    groups: Vec<String>,
-    /// The digest of the settings of single sign-on.
-    #[prost(string, tag = "3")]
-    sso_settings: String,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct ClaimedGrant {
-    /// The name of a namespace. Absent for all namespaces.
-    #[prost(string, optional, tag = "1")]
-    namespace: Option<String>,
-    #[prost(enumeration = "Role", tag = "2")]
-    role: i32,
 }
 
 impl Proof {

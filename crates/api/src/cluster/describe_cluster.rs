@@ -7,14 +7,11 @@ use node::cluster::problems::FENCE_COUNTS_FOR;
 use node::cluster::sites;
 use node::in_time;
 use node::peers::{Kind, PeerRequest};
-use prost::Message;
 use proto::steadfast::api::v1::{ClusterNode, DescribeClusterRequest, DescribeClusterResponse};
 use telemetry::metrics::process::resident_memory;
 
+pub use crate::schemas::questions::DescribeNode;
 use crate::{Call, Frontend, WireError};
-
-#[derive(Clone, Copy, PartialEq, Message)]
-pub struct DescribeNode {}
 
 impl PeerRequest for DescribeNode {
     const KIND: Kind = Kind::DescribeNode;

@@ -9,7 +9,6 @@ use engine::explain::{self, ExplainContext};
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::{StreamExt as _, stream};
 use node::peers::{Kind, PeerRequest, Peers, id_of};
-use prost::Message;
 use proto::steadfast::api::v1::{Explanation, RecurringKey, RecurringKind, WorkflowSummary};
 use rpc::error::Redirect;
 use store::Member;
@@ -19,6 +18,7 @@ use uuid::Uuid;
 
 use super::context::{Diagnosis, Inquiry};
 use crate::forward::ForwardedCall;
+use crate::schemas::questions::{Answer, Answers, AskOwner, Subject, Topic};
 use crate::{Frontend, WireError};
 
 /// How long one request waits in total for shards that move or have no owner, and how often it asks for them.
@@ -27,73 +27,9 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// How long an owner may take. It may have to ask a worker, and other nodes.
 const ANSWER_TIME: Duration = Duration::from_secs(6);
 
-/// Asks a node to explain executions of its shards.
-#[derive(Clone, PartialEq, Message)]
-pub struct AskOwner {
-    #[prost(bytes = "vec", tag = "1")]
-    namespace: Vec<u8>,
-    /// Has no method and no message.
-    #[prost(message, required, tag = "2")]
-    caller: ForwardedCall,
-    /// See [`Inquiry::new`].
-    #[prost(bool, tag = "3")]
-    suggests: bool,
-    #[prost(message, repeated, tag = "4")]
-    subjects: Vec<Subject>,
-    /// See [`ExplainContext::fault`].
-    #[prost(string, optional, tag = "5")]
-    fault: Option<String>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Subject {
-    #[prost(enumeration = "Topic", tag = "1")]
-    topic: i32,
-    #[prost(string, tag = "2")]
-    id: String,
-    #[prost(bytes = "vec", optional, tag = "3")]
-    run_id: Option<Vec<u8>>,
-    /// As for [`Diagnosis::workflow`].
-    #[prost(uint32, tag = "4")]
-    depth: u32,
-    #[prost(bool, tag = "5")]
-    asks: bool,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
-#[repr(i32)]
-enum Topic {
-    Workflow = 0,
-    Summary = 1,
-    /// Only nodes of earlier versions ask for it.
-    Schedule = 2,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Answers {
-    /// In the order of the subjects.
-    #[prost(message, repeated, tag = "1")]
-    all: Vec<Answer>,
-}
-
 impl PeerRequest for AskOwner {
     const KIND: Kind = Kind::Explanations;
     type Response = Answers;
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Answer {
-    #[prost(message, optional, tag = "1")]
-    explanation: Option<Explanation>,
-    #[prost(message, optional, tag = "2")]
-    summary: Option<WorkflowSummary>,
-    #[prost(int32, tag = "3")]
-    code: i32,
-    #[prost(string, tag = "4")]
-    error: String,
-    /// The execution's shard, if the node does not have it.
-    #[prost(uint32, optional, tag = "5")]
-    missing_shard: Option<u32>,
 }
 
 impl From<WireError> for Answer {

@@ -2,63 +2,12 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use prost::Message;
 use proto::steadfast::api::v1::FoundWork;
+
+pub(super) use crate::schemas::find::{InIndex, InQueue, InQueues, Position};
 
 /// This many results are remembered. Further ones may come twice.
 const GIVEN_MAX: usize = 100;
-
-/// A source without a position has been read to its end.
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct Position {
-    /// How many executions, jobs and schedulers there were to look at when the search began.
-    #[prost(int64, tag = "1")]
-    pub(super) total: i64,
-    /// The hashes of results that a source may find again.
-    #[prost(fixed64, repeated, tag = "2")]
-    pub(super) given: Vec<u64>,
-    #[prost(message, repeated, tag = "3")]
-    pub(super) executions: Vec<InIndex>,
-    #[prost(message, optional, tag = "4")]
-    pub(super) jobs: Option<InQueues>,
-    #[prost(message, optional, tag = "5")]
-    pub(super) schedulers: Option<InQueues>,
-    #[prost(int64, optional, tag = "6")]
-    pub(super) events_before: Option<i64>,
-    #[prost(bool, tag = "7")]
-    pub(super) has_seen_events: bool,
-}
-
-/// Among the executions of one kind.
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct InIndex {
-    /// A `WorkKind`.
-    #[prost(int32, tag = "1")]
-    pub(super) kind: i32,
-    #[prost(bytes = "vec", optional, tag = "2")]
-    pub(super) after: Option<Vec<u8>>,
-    #[prost(bool, tag = "3")]
-    pub(super) is_at_end: bool,
-}
-
-/// Among the job queues, which are begun in the order of their names.
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct InQueues {
-    /// The last one that was begun.
-    #[prost(string, tag = "1")]
-    pub(super) last: String,
-    /// Those that were begun and have more. They take turns.
-    #[prost(message, repeated, tag = "2")]
-    pub(super) open: Vec<InQueue>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct InQueue {
-    #[prost(string, tag = "1")]
-    pub(super) name: String,
-    #[prost(string, optional, tag = "2")]
-    pub(super) cursor: Option<String>,
-}
 
 impl Position {
     pub(super) fn is_at_end(&self) -> bool {

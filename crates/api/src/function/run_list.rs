@@ -26,6 +26,7 @@ use super::function_runs::{described, of_endpoints};
 use super::moment;
 use super::run_filter::{Candidate, Wanted};
 use crate::diagnosis::functions::{has_problem, stuck_runs};
+use crate::schemas::page_tokens::Position;
 use crate::{Call, Frontend, WireError};
 
 const PAGE_MAX: usize = 1000;
@@ -51,25 +52,6 @@ struct Listing<'l> {
     wanted: Wanted,
     runs: Vec<own::FunctionRun>,
     progress: own::SearchProgress,
-}
-
-/// Where a page begins.
-#[derive(Clone, PartialEq, prost::Message)]
-struct Position {
-    /// The index among [`Listing::parts`].
-    #[prost(uint32, tag = "1")]
-    part: u32,
-    /// The store's cursor in that part.
-    #[prost(bytes = "vec", tag = "2")]
-    cursor: Vec<u8>,
-    /// In a part with windows: the runs that are left have ended before this time.
-    #[prost(sfixed64, optional, tag = "3")]
-    before: Option<i64>,
-    /// The counts by which the first page has chosen the parts. Among other parts, this position would mean something else.
-    #[prost(int64, tag = "4")]
-    all: i64,
-    #[prost(int64, tag = "5")]
-    selected: i64,
 }
 
 /// A filter for the store.

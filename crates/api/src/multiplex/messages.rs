@@ -7,40 +7,13 @@ use rpc::error::WireError;
 use rpc::frames::{self, Encode, PREFIX};
 use tonic::Status;
 
+pub(super) use crate::schemas::grpc_port::CallRequest;
+use crate::schemas::grpc_port::CallResponse;
+
 /// The size limit of a request. A larger one may have to wait for memory, which would delay all behind it.
 const REQUEST_MAX: usize = 64 << 10;
-/// The field of a response that has the method's own response.
+/// The number of [`CallResponse::message`].
 const RESPONSE_MESSAGE: u32 = 2;
-
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct CallRequest {
-    #[prost(uint64, tag = "1")]
-    pub(super) id: u64,
-    #[prost(bytes = "bytes", tag = "2")]
-    pub(super) message: Bytes,
-    #[prost(string, tag = "3")]
-    pub(super) method: String,
-    /// Zero is no timeout.
-    #[prost(uint32, tag = "4")]
-    pub(super) timeout_ms: u32,
-    #[prost(bool, tag = "5")]
-    pub(super) cancel: bool,
-}
-
-/// A response without [`RESPONSE_MESSAGE`], which is encoded already.
-#[derive(Clone, PartialEq, Message)]
-struct ResponseHead {
-    #[prost(uint64, tag = "1")]
-    id: u64,
-    #[prost(int32, tag = "3")]
-    code: i32,
-    #[prost(string, tag = "4")]
-    error_message: String,
-    #[prost(bytes = "vec", tag = "5")]
-    error_details: Vec<u8>,
-    #[prost(string, repeated, tag = "6")]
-    methods: Vec<String>,
-}
 
 /// Removes the first request from the buffer, if all of it has arrived.
 ///
@@ -64,12 +37,12 @@ pub(super) fn take_request(buffer: &mut BytesMut) -> Result<Option<CallRequest>,
 /// The first response of a stream.
 pub(super) fn greeting(methods: &[&str]) -> Bytes {
     let methods = methods.iter().map(|method| (*method).to_owned()).collect();
-    frames::frame(&ResponseHead { methods, ..ResponseHead::default() })
+    frames::frame(&CallResponse { methods, ..CallResponse::default() })
 }
 
 /// A framed response in two parts. The second is the method's own response, which is not copied.
 pub(super) fn response(id: u64, result: Result<Bytes, WireError>) -> [Bytes; 2] {
-    let mut head = ResponseHead { id, ..ResponseHead::default() };
+    let mut head = CallResponse { id, ..CallResponse::default() };
     let message = result.unwrap_or_else(|error| {
         let status = Status::from(error);
         head.code = status.code() as i32;

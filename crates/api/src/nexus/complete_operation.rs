@@ -4,27 +4,16 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use engine::execution::{NexusCompletion, completed};
-use engine::workflows::nexus::callback::CallbackToken;
+use engine::execution::completed;
 use prost::Message;
 use uuid::Uuid;
 
 use crate::forward::{Forwardable, Forwarding};
+pub use crate::schemas::forward::Completion;
 use crate::{About, COMPLETE_NEXUS_OPERATION, Frontend, In, Metadata, WireError};
 
 /// The service of these requests, in spans and between nodes.
 pub const NEXUS_SERVICE: &str = "nexus";
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Completion {
-    #[prost(message, required, tag = "1")]
-    pub token: CallbackToken,
-    #[prost(message, required, tag = "2")]
-    pub result: NexusCompletion,
-    /// `succeeded`, `failed` or `canceled`, for the audit log.
-    #[prost(string, tag = "3")]
-    pub state: String,
-}
 
 impl Frontend {
     /// # Errors

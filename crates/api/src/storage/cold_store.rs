@@ -5,27 +5,15 @@ use std::time::Duration;
 use cold::{Status, Trouble};
 use engine::values::time::{duration, wire};
 use node::peers::{Kind, PeerRequest};
-use prost::Message;
 use proto::steadfast::api::v1::{ColdBucket, ColdStore, ColdTrouble};
 
 use crate::Frontend;
+pub use crate::schemas::questions::{AskStorage, NodeStorage};
 
 /// A rolling restart holds the mover up for less.
 const STALLED_MAX: Duration = Duration::from_secs(15 * 60);
 /// The mover may begin far behind, so it also gets this much time to catch up.
 const BEHIND_MAX: Duration = Duration::from_secs(6 * 3600);
-
-#[derive(Clone, Copy, PartialEq, Message)]
-pub struct AskStorage {}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct NodeStorage {
-    /// It changes when the node writes.
-    #[prost(uint64, tag = "1")]
-    pub(super) writes: u64,
-    #[prost(message, optional, tag = "2")]
-    pub(super) cold_store: Option<ColdStore>,
-}
 
 impl PeerRequest for AskStorage {
     const KIND: Kind = Kind::Storage;

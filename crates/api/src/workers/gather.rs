@@ -9,43 +9,15 @@ use proto::temporal::api::worker::v1::WorkerHeartbeat;
 use uuid::Uuid;
 
 use super::{Heard, Workers};
+use crate::schemas::questions::{AskHeartbeats, Heartbeats, Reported};
 use node::peers::{Kind, PeerRequest, Peers, id_of};
 
 /// A report ends when it has this many bytes.
 const REPORT_BYTES_MAX: usize = 1 << 20;
 
-#[derive(Clone, PartialEq, Message)]
-pub struct AskHeartbeats {
-    #[prost(bytes = "vec", tag = "1")]
-    namespace: Vec<u8>,
-    /// As for [`Workers::list`].
-    #[prost(string, tag = "2")]
-    after: String,
-    /// The instance key of the only worker that is wanted.
-    #[prost(string, optional, tag = "3")]
-    only: Option<String>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Heartbeats {
-    /// Sorted by instance key.
-    #[prost(message, repeated, tag = "1")]
-    first: Vec<Reported>,
-    #[prost(bool, tag = "2")]
-    has_more: bool,
-}
-
 impl PeerRequest for AskHeartbeats {
     const KIND: Kind = Kind::Heartbeats;
     type Response = Heartbeats;
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Reported {
-    #[prost(message, required, tag = "1")]
-    heartbeat: WorkerHeartbeat,
-    #[prost(int64, tag = "2")]
-    heard_ns: i64,
 }
 
 /// Some workers, sorted by instance key.

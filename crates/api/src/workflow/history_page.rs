@@ -7,28 +7,10 @@ use rpc::error::WireError;
 use rpc::page_token::PageTokens;
 use uuid::Uuid;
 
+use crate::schemas::page_tokens::Token;
+
 /// The largest number of batches on a page, and the size of a page if the request sets none.
 pub(crate) const PAGE_SIZE_MAX: usize = 256;
-
-#[derive(Clone, PartialEq, Message)]
-struct Token {
-    /// 16 bytes.
-    #[prost(bytes = "bytes", tag = "1")]
-    run_id: Bytes,
-    #[prost(uint64, tag = "2")]
-    seq: u64,
-    #[prost(int64, tag = "3")]
-    event_id: i64,
-    /// Tokens of one direction are not valid for the other.
-    #[prost(bool, tag = "4")]
-    reverse: bool,
-    /// The token is not a position: a wait for the close event continues.
-    #[prost(bool, tag = "5")]
-    close_event: bool,
-    /// The pages are lean. Only a worker's task and a page of the web UI lead to such a token.
-    #[prost(bool, tag = "6")]
-    lean: bool,
-}
 
 /// The request for which a token was created.
 #[derive(Clone, Copy, PartialEq, Eq)]

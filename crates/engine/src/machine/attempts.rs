@@ -5,24 +5,8 @@ use prost::Message as _;
 use proto::steadfast::api::v1::ActivityAttempt;
 use proto::temporal::api::failure::v1::Failure;
 
+pub use crate::values::formats::machine::AttemptsCursor;
 use crate::values::time::Timestamp;
-
-/// Where the reading of a journal goes on. No attempt is under way there.
-#[derive(Clone, PartialEq, prost::Message)]
-pub struct AttemptsCursor {
-    /// The run, 16 bytes.
-    #[prost(bytes = "bytes", tag = "1")]
-    pub run_id: Bytes,
-    /// The next record to read.
-    #[prost(uint64, tag = "2")]
-    pub seq: u64,
-    /// The event that scheduled the activity. 0 if there is none.
-    #[prost(int64, tag = "3")]
-    pub scheduled_event_id: i64,
-    /// The number of the next attempt.
-    #[prost(int32, tag = "4")]
-    pub next_attempt: i32,
-}
 
 /// Attempts of one activity, in order.
 #[derive(Debug, Default)]

@@ -35,7 +35,7 @@ pub enum JournalError {
     NoCreation { run_id: Uuid },
 }
 
-/// The record of one step. It is protobuf, so that a newer server can read it.
+/// The record of one step. Its schema is the `Record` of each kind, such as `steadfast.schedule.Record`.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Record<C: Message + Default + Debug> {
     #[prost(message, repeated, tag = "1")]

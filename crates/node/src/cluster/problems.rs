@@ -244,11 +244,8 @@ mod tests {
     #[test]
     fn settings_are_compared_within_a_version() {
         let node = |name, version: &str, settings: &[(&str, &str)]| {
-            let mut contact = Contact::default();
-            contact.version = version.to_owned();
-            contact.settings =
-                settings.iter().map(|it| (it.0.to_owned(), it.1.to_owned())).collect();
-            (name, contact)
+            let settings = settings.iter().map(|it| (it.0.to_owned(), it.1.to_owned())).collect();
+            (name, Contact { version: version.to_owned(), settings, ..Contact::default() })
         };
         let mut nodes = vec![node("a", "1", &[]), node("b", "2", &[("x", "1"), ("y", "1")])];
         assert_eq!(of_settings(&nodes), None);

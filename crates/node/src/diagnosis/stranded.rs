@@ -13,6 +13,9 @@ use store::ExecutionKey;
 use uuid::Uuid;
 
 use crate::matching::{Matching, Part, QueueKind, Survey};
+pub use crate::schemas::stranded::{AskStranded, Stranded};
+pub(crate) use crate::schemas::stranded::{InQueue, UnservedParts};
+use crate::schemas::stranded::{LostIn, LostWorkflow, Run};
 use crate::shard::RunningAttempts;
 use peers;
 use peers::{PeerRequest, id_of};
@@ -25,72 +28,9 @@ const IDS_MAX: usize = 100_000;
 /// A peer gets this many bytes of lost attempts, which are about 50,000 workflows.
 const LOST_BYTES_MAX: usize = 4 << 20;
 
-#[derive(Clone, PartialEq, Message)]
-pub struct AskStranded {
-    #[prost(bytes = "vec", tag = "1")]
-    pub namespace: Vec<u8>,
-    #[prost(message, repeated, tag = "2")]
-    pub queues: Vec<UnservedParts>,
-    /// How many workflows to name in total. If it is not set, all executions are counted, and none is named.
-    #[prost(uint64, optional, tag = "3")]
-    pub(crate) named_max: Option<u64>,
-    /// Whether the workflows that wait for stuck jobs count as lost. An earlier version would take them for lost attempts.
-    #[prost(bool, tag = "4")]
-    pub(crate) with_jobs: bool,
-}
-
-/// The parts of a task queue where tasks wait and no worker is there for them.
-#[derive(Clone, PartialEq, Message)]
-pub struct UnservedParts {
-    #[prost(string, tag = "1")]
-    pub name: String,
-    #[prost(message, repeated, tag = "2")]
-    pub parts: Vec<Part>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Stranded {
-    /// In the order of the request.
-    #[prost(message, repeated, tag = "1")]
-    pub queues: Vec<InQueue>,
-    #[prost(message, repeated, tag = "2")]
-    lost: Vec<LostIn>,
-    /// Whether lost attempts are missing.
-    #[prost(bool, tag = "3")]
-    pub(crate) is_cut: bool,
-    /// If executions are counted: the workflows that wait in any of the queues, or have a lost attempt.
-    #[prost(uint64, tag = "4")]
-    pub(crate) workflow_count: u64,
-}
-
 impl PeerRequest for AskStranded {
     const KIND: peers::Kind = peers::Kind::Stranded;
     type Response = Stranded;
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct InQueue {
-    #[prost(uint64, tag = "1")]
-    pub(crate) workflow_count: u64,
-    /// Of standalone activities.
-    #[prost(uint64, tag = "2")]
-    pub(crate) activity_count: u64,
-    #[prost(message, repeated, tag = "3")]
-    pub first: Vec<Run>,
-    /// Whether more workflows wait than `first` has.
-    #[prost(bool, tag = "4")]
-    pub(crate) is_cut: bool,
-}
-
-/// Sorts by time.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
-pub struct Run {
-    #[prost(int64, tag = "1")]
-    since_ns: i64,
-    #[prost(fixed64, tag = "2")]
-    id_high: u64,
-    #[prost(fixed64, tag = "3")]
-    id_low: u64,
 }
 
 impl Run {
@@ -102,24 +42,6 @@ impl Run {
     pub fn id(self) -> Uuid {
         Uuid::from_u64_pair(self.id_high, self.id_low)
     }
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct LostIn {
-    #[prost(string, tag = "1")]
-    queue: String,
-    #[prost(message, repeated, tag = "2")]
-    workflows: Vec<LostWorkflow>,
-    #[prost(string, repeated, tag = "3")]
-    workers: Vec<String>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct LostWorkflow {
-    #[prost(message, required, tag = "1")]
-    run: Run,
-    #[prost(string, tag = "2")]
-    workflow_id: String,
 }
 
 /// The workflows with an activity whose worker is gone, or whose job is stuck, by the activity's task queue.

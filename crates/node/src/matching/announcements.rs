@@ -17,7 +17,6 @@ use engine::values::time::Timestamp;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use prost::Message as _;
-use proto::temporal::api::deployment::v1::WorkerDeploymentVersion;
 use store::{Member, View};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, sleep_until};
@@ -25,33 +24,11 @@ use uuid::Uuid;
 
 use super::queue::{Announcer, Due, Queue};
 use super::{Matching, QueueKey, QueueKind, Shared};
+use crate::schemas::task_queues::{Announcements, OfQueue};
 use peers::{Kind, PeerRequest, Peers, Piggyback, id_of};
 
 /// More announcements get a call of their own, because they would delay a ping.
 const PIGGYBACKED_MAX: usize = 256;
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub struct Announcements {
-    #[prost(message, repeated, tag = "1")]
-    all: Vec<OfQueue>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct OfQueue {
-    #[prost(bytes = "vec", tag = "1")]
-    namespace: Vec<u8>,
-    /// A `TaskQueueType`.
-    #[prost(int32, tag = "2")]
-    kind: i32,
-    #[prost(string, tag = "3")]
-    name: String,
-    #[prost(message, optional, tag = "4")]
-    version: Option<WorkerDeploymentVersion>,
-    #[prost(bool, tag = "5")]
-    sticky: bool,
-    #[prost(message, required, tag = "6")]
-    announcement: Announcement,
-}
 
 impl PeerRequest for Announcements {
     const KIND: Kind = Kind::Announcements;

@@ -7,9 +7,10 @@ use engine::routing::matching::{PRIORITY_DEFAULT, PollerInfo, RateLimitSource, S
 use prost::Message;
 use uuid::Uuid;
 
-use super::reports::{Part, REPORT_BYTES_MAX, ReportedStats};
+use super::reports::{Part, REPORT_BYTES_MAX};
 use super::{Matching, QueueKind};
 use crate::registry::task_queues::rate_of;
+use crate::schemas::task_queues::{AskDescriptions, DescribedPart, DescribedParts};
 use peers::{Kind, PeerRequest, id_of};
 
 #[derive(Debug, Clone, Default)]
@@ -31,39 +32,9 @@ pub struct Descriptions<'m> {
     remote: BTreeMap<String, Vec<DescribedPart>>,
 }
 
-/// Asks a node to describe its parts of some task queues.
-#[derive(Clone, PartialEq, Message)]
-pub struct AskDescriptions {
-    #[prost(bytes = "vec", tag = "1")]
-    namespace: Vec<u8>,
-    #[prost(string, repeated, tag = "2")]
-    queues: Vec<String>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct DescribedParts {
-    #[prost(message, repeated, tag = "1")]
-    all: Vec<DescribedPart>,
-}
-
 impl PeerRequest for AskDescriptions {
     const KIND: Kind = Kind::Descriptions;
     type Response = DescribedParts;
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct DescribedPart {
-    #[prost(string, tag = "1")]
-    queue: String,
-    #[prost(message, required, tag = "2")]
-    part: Part,
-    #[prost(message, repeated, tag = "3")]
-    pollers: Vec<PollerInfo>,
-    #[prost(btree_map = "int32, message", tag = "4")]
-    stats_by_priority: BTreeMap<i32, ReportedStats>,
-    /// The rate limit in force, if a worker has set it. Each node knows that of the operator.
-    #[prost(double, optional, tag = "5")]
-    worker_rate: Option<f64>,
 }
 
 impl Matching {

@@ -11,26 +11,18 @@ use std::sync::Arc;
 use base::secret::random_bytes;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use prost::Message;
 use ring::hmac;
 use serde_json::{Map, Value};
 use store::StoreError;
 use uuid::Uuid;
 
 use crate::registry::{Entries, Entry, Registries, Registry, put};
+use crate::schemas::registry::SigningKey;
 
 /// The fields of a token: its data, and the holder and the signature that are added here.
 const DATA: &str = "d";
 const HOLDER: &str = "h";
 const SIGNATURE: &str = "s";
-
-/// In the registry, so that all servers over a store use the same one.
-#[derive(Clone, PartialEq, Message)]
-#[prost(skip_debug)]
-struct SigningKey {
-    #[prost(bytes = "vec", tag = "1")]
-    bytes: Vec<u8>,
-}
 
 impl Entry for SigningKey {
     type Record = Self;

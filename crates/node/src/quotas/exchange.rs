@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use base::sync::{Mutex, lock};
 use futures_util::future::join_all;
-use prost::Message;
 use store::Member;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
@@ -15,6 +14,7 @@ use uuid::Uuid;
 
 use super::ledger::{Holder, Ledger};
 use super::meter::Used;
+pub(crate) use crate::schemas::cluster::Usage;
 use peers::{Kind, PeerRequest, Peers};
 
 /// How long a node collects calls before it tells the others, unless a call waits.
@@ -22,16 +22,6 @@ const COLLECT_FOR: Duration = Duration::from_millis(20);
 /// How long a call waits for the other nodes. Then the node decides with what it knows.
 const CALL_TIMEOUT: Duration = Duration::from_millis(250);
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Usage {
-    /// Grows with each message of a node, because a request may overtake a response.
-    #[prost(uint64, tag = "1")]
-    number: u64,
-    /// By the key of the holder.
-    #[prost(btree_map = "string, message", tag = "2")]
-    used: BTreeMap<String, Used>,
-}
 
 impl PeerRequest for Usage {
     const KIND: Kind = Kind::QuotaUsage;

@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
-use prost::Message;
 use proto::steadfast::api::v1::Quota;
 use uuid::Uuid;
+
+pub(super) use crate::schemas::cluster::Used;
 
 /// Rates are those of this many seconds.
 const SECONDS: usize = 5;
@@ -37,27 +38,6 @@ pub struct Cost {
     pub start: bool,
     /// It may add to the open executions.
     pub opens: bool,
-}
-
-/// What one node of a cluster tells the others about a meter.
-#[derive(Clone, Copy, PartialEq, Message)]
-pub(super) struct Used {
-    /// These five count what has happened since its last message.
-    #[prost(uint32, tag = "1")]
-    requests: u32,
-    #[prost(uint32, tag = "2")]
-    starts: u32,
-    #[prost(uint32, tag = "3")]
-    batch_calls: u32,
-    #[prost(uint32, tag = "4")]
-    openings_ended: u32,
-    #[prost(uint32, tag = "5")]
-    refused: u32,
-    /// Its calls in progress, and those of them that may open an execution.
-    #[prost(int64, tag = "6")]
-    in_progress: i64,
-    #[prost(int64, tag = "7")]
-    opening: i64,
 }
 
 impl Used {

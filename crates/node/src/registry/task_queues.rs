@@ -14,6 +14,7 @@ use store::{Store, StoreError};
 use uuid::Uuid;
 
 use crate::registry::{Entries, Entry, Registries, Registry, put};
+use crate::schemas::registry::StoredRateLimit;
 
 const RATE_LIMITS: &str = "task-queue-limit/";
 
@@ -36,15 +37,6 @@ pub fn queue_of(stored: &str) -> Option<(Uuid, &str, TaskQueueType)> {
 /// The prefix of the keys of a namespace's queues.
 fn of_namespace(namespace: Uuid) -> String {
     format!("{namespace}/")
-}
-
-/// A [`RateLimitState`] in the store.
-#[derive(Clone, PartialEq, Message)]
-struct StoredRateLimit {
-    #[prost(int64, tag = "1")]
-    ready_ns: i64,
-    #[prost(double, optional, tag = "2")]
-    worker_rate: Option<f64>,
 }
 
 /// The settings of all task queues that have any.

@@ -4,16 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use bytes::Bytes;
 use node::Node;
 use node::peers::{Kind, LEADER_SHARD, Links, PeerRequest, Peers, id_of};
-use prost::Message;
 use store::View;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use super::alert::Alert;
+pub(crate) use crate::schemas::node_reports::{AskReport, AskWritten, Report, Written};
 
 /// How long a node waits for the one before it to store its note, and how often it asks.
 const RELIEF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(50));
@@ -22,32 +21,9 @@ const RELIEF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_mil
 #[derive(Clone, Default)]
 pub(crate) struct AlertLeader(watch::Sender<Report>);
 
-#[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct AskReport {}
-
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Report {
-    /// It stays true until the node has stored its note.
-    #[prost(bool, tag = "1")]
-    is_leader: bool,
-    /// What is wrong with the node itself, as JSON.
-    #[prost(bytes = "bytes", tag = "2")]
-    alerts: Bytes,
-}
-
 impl PeerRequest for AskReport {
     const KIND: Kind = Kind::AlertReport;
     type Response = Report;
-}
-
-#[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct AskWritten {}
-
-/// The namespaces in which a node has written since it was last asked.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Written {
-    #[prost(bytes = "vec", repeated, tag = "1")]
-    namespaces: Vec<Vec<u8>>,
 }
 
 impl PeerRequest for AskWritten {

@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use cold::Buckets;
 use node::peers::{COLD_LEVEL, Contact, Kind, PeerRequest, Peers};
-use prost::Message;
 use tokio::sync::Semaphore;
 use uuid::Uuid;
 
 use super::folder_of;
+pub(crate) use crate::schemas::node_reports::{AskStores, SeenStores};
 
 /// A share that hangs must not take all threads for blocking work.
 static FILE_CALLS: Semaphore = Semaphore::const_new(8);
@@ -20,22 +20,6 @@ pub(crate) struct Stores {
     urls: Vec<String>,
     /// Those of `file://`.
     folders: Vec<PathBuf>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct AskStores {
-    /// The id of a file that the sender has just written into each of its folders.
-    #[prost(bytes = "vec", tag = "1")]
-    probe: Vec<u8>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct SeenStores {
-    #[prost(string, repeated, tag = "1")]
-    urls: Vec<String>,
-    /// The folders in which the node cannot read the probe.
-    #[prost(string, repeated, tag = "2")]
-    not_shared: Vec<String>,
 }
 
 impl PeerRequest for AskStores {

@@ -15,6 +15,7 @@ use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
 
 pub use self::histogram::Histogram;
 pub use self::shown::{Running, shown};
+use crate::values::formats::statistics::{StoredHour, StoredPoint, StoredType};
 use crate::values::time::Timestamp;
 
 /// How long points are kept.
@@ -174,52 +175,6 @@ impl Hour {
         });
         Some(Self { number, points: points.collect(), types: types.collect() })
     }
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct StoredHour {
-    #[prost(int64, tag = "1")]
-    number: i64,
-    #[prost(message, repeated, tag = "2")]
-    points: Vec<StoredPoint>,
-    #[prost(message, repeated, tag = "3")]
-    types: Vec<StoredType>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct StoredPoint {
-    #[prost(int64, tag = "1")]
-    number: i64,
-    #[prost(uint32, tag = "2")]
-    started: u32,
-    #[prost(uint32, tag = "3")]
-    completed: u32,
-    #[prost(uint32, tag = "4")]
-    failed: u32,
-    #[prost(uint32, tag = "5")]
-    stuck: u32,
-    #[prost(uint32, repeated, tag = "6")]
-    waits: Vec<u32>,
-    #[prost(uint32, tag = "7")]
-    jobs_completed: u32,
-    #[prost(uint32, tag = "8")]
-    jobs_failed: u32,
-    #[prost(uint32, tag = "9")]
-    function_runs_completed: u32,
-    #[prost(uint32, tag = "10")]
-    function_runs_failed: u32,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct StoredType {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(uint32, tag = "2")]
-    closed: u32,
-    #[prost(uint32, tag = "3")]
-    failed: u32,
-    #[prost(uint32, repeated, tag = "4")]
-    durations: Vec<u32>,
 }
 
 #[cfg(test)]

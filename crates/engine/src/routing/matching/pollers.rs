@@ -3,39 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use proto::temporal::api::common::v1::WorkerVersionCapabilities;
-use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
-
 use super::connection_end::{ConnectionEnd, Departure};
 use super::nanos;
 use super::presence::PresentWorker;
 use super::workers::{Arrival, Poller, SWEEP_NS, WorkerId, is_recent};
+pub use crate::values::formats::matching::PollerInfo;
 
 /// The rate that is shown for a poller without a limit.
 const RATE_DEFAULT: f64 = 100_000.0;
 
 /// How many pollers are remembered. When there are more, the half that has been silent longer is dropped.
 pub(super) const POLLERS_MAX: usize = 2000;
-
-/// A poller as DescribeTaskQueue lists it.
-#[derive(Clone, PartialEq, prost::Message)]
-pub struct PollerInfo {
-    /// The worker's own name.
-    #[prost(string, tag = "1")]
-    pub identity: String,
-    /// When it last asked for a task or got one, in nanoseconds since the epoch.
-    #[prost(int64, tag = "2")]
-    pub last_access_ns: i64,
-    /// The rate limit that it asked for, or 100,000.
-    #[prost(double, tag = "3")]
-    pub rate_per_second: f64,
-    /// Its deployment, if it is versioned.
-    #[prost(message, optional, tag = "4")]
-    pub deployment_options: Option<WorkerDeploymentOptions>,
-    /// Its build, as older workers report it.
-    #[prost(message, optional, tag = "5")]
-    pub version_capabilities: Option<WorkerVersionCapabilities>,
-}
 
 impl PollerInfo {
     /// Leaves one poller for each identity: the one that polled last.

@@ -1,6 +1,6 @@
 //! Reads the attempts of an activity from the journal. A history may have 50,000 events, so this decodes only what may be
-//! about the activity. The messages here have the fields of a [`super::Record`] and of history events that are needed;
-//! all others are skipped.
+//! about the activity. The messages here have the fields of `steadfast.workflow.Record` (`workflow_record.proto`) and of
+//! `temporal.api.history.v1.HistoryEvent` that are needed; all others are skipped.
 
 use bytes::Bytes;
 use prost::{DecodeError, Message};

@@ -4,42 +4,16 @@ use std::sync::Arc;
 
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
-use prost::{Message, Oneof};
-use proto::temporal::api::common::v1::Payload;
 use uuid::Uuid;
 
 use crate::registry::namespaces::ALL;
 use crate::registry::{Entries, Entry, Registry, put};
+pub use crate::schemas::registry::endpoint::Target;
+pub use crate::schemas::registry::{Endpoint, Worker};
 use crate::shard::CallError;
 
 /// All endpoints are in memory, in every server.
 const ENDPOINTS_MAX: usize = 1000;
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Endpoint {
-    /// A UUID, as text.
-    #[prost(string, tag = "1")]
-    pub id: String,
-    /// Starts at 1, and every change adds one.
-    #[prost(int64, tag = "2")]
-    pub version: i64,
-    /// Unique.
-    #[prost(string, tag = "3")]
-    pub name: String,
-    #[prost(message, optional, tag = "4")]
-    pub description: Option<Payload>,
-    /// Nanoseconds since the epoch.
-    #[prost(sfixed64, tag = "5")]
-    pub created_time: i64,
-    /// Nanoseconds since the epoch; 0 until it is changed.
-    #[prost(sfixed64, tag = "6")]
-    pub modified_time: i64,
-    #[prost(oneof = "Target", tags = "7, 8")]
-    pub target: Option<Target>,
-    /// The ids of the namespaces that may call it with access control, or `*`.
-    #[prost(string, repeated, tag = "9")]
-    pub callers: Vec<String>,
-}
 
 impl Endpoint {
     /// Whether the executions of a namespace may call it. Those of the handlers' own namespace always may.
@@ -47,26 +21,6 @@ impl Endpoint {
         matches!(&self.target, Some(Target::Worker(worker)) if worker.namespace() == namespace)
             || self.callers.iter().any(|it| it == ALL || Uuid::parse_str(it) == Ok(namespace))
     }
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Oneof)]
-pub enum Target {
-    /// To workers of this server.
-    #[prost(message, tag = "7")]
-    Worker(Worker),
-    /// To another server, at this URL.
-    #[prost(string, tag = "8")]
-    External(String),
-}
-
-/// The queue that an endpoint's workers poll.
-#[derive(Clone, PartialEq, Eq, Hash, Message)]
-pub struct Worker {
-    /// 16 bytes. The id of a namespace stays the same when its name changes.
-    #[prost(bytes = "vec", tag = "1")]
-    pub namespace_id: Vec<u8>,
-    #[prost(string, tag = "2")]
-    pub task_queue: String,
 }
 
 impl Worker {

@@ -4,19 +4,11 @@
 //! Some programs create a namespace for each test. So one entry of the registry has many ids, and the number of entries is
 //! limited.
 
-use prost::Message;
 use store::StoreError;
 use uuid::Uuid;
 
 use crate::registry::{Entries, Entry, Registry, put};
-
-/// The ids that share an entry.
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct Ids {
-    /// 16 bytes for each.
-    #[prost(bytes = "vec", tag = "1")]
-    ids: Vec<u8>,
-}
+pub(super) use crate::schemas::registry::Ids;
 
 impl Ids {
     fn has(&self, id: Uuid) -> bool {

@@ -17,7 +17,6 @@ use futures_util::future::BoxFuture;
 use prost::Message;
 use proto::temporal::api::enums::v1::NamespaceState;
 use proto::temporal::api::errordetails::v1::NamespaceAlreadyExistsFailure;
-use proto::temporal::api::namespace::v1::BadBinaryInfo;
 use rpc::error::WireError;
 use store::{Store, StoreError};
 use telemetry::call_context::CallContext;
@@ -30,6 +29,7 @@ pub use self::lookup::{NamespaceById, NamespaceLookup};
 pub use self::shortening::{Retained, Shortening, follow_archival};
 use crate::registry;
 use crate::registry::{Entries, Registries, Registry, Write, put};
+pub use crate::schemas::registry::Record;
 
 /// The name that stands for all namespaces.
 pub const ALL: &str = "*";
@@ -46,34 +46,6 @@ const NAMESPACES_MAX: usize = 10_000;
 const NAMESPACE_BYTES_MAX: usize = 64 << 10;
 
 pub const CLUSTER_ID: &str = "cluster/id";
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Record {
-    /// 16 bytes.
-    #[prost(bytes = "vec", tag = "1")]
-    pub id: Vec<u8>,
-    /// Unique among the namespaces that are not deleted.
-    #[prost(string, tag = "2")]
-    pub name: String,
-    #[prost(enumeration = "NamespaceState", tag = "3")]
-    pub state: i32,
-    #[prost(string, tag = "4")]
-    pub description: String,
-    #[prost(string, tag = "5")]
-    pub owner_email: String,
-    /// Data that users attach to the namespace, the settings of its [`Archival`], and a [`Shortening`].
-    #[prost(btree_map = "string, string", tag = "6")]
-    pub data: BTreeMap<String, String>,
-    /// How many seconds closed runs are kept. During a [`Shortening`], it is the longer retention.
-    #[prost(uint64, tag = "7")]
-    pub retention_s: u64,
-    /// Custom search attributes: name to `IndexedValueType`.
-    #[prost(btree_map = "string, int32", tag = "8")]
-    pub search_attributes: BTreeMap<String, i32>,
-    /// Worker binaries whose workflow tasks fail.
-    #[prost(btree_map = "string, message", tag = "9")]
-    pub bad_binaries: BTreeMap<String, BadBinaryInfo>,
-}
 
 impl Record {
     /// Deletes the namespace. The rest of the record shows that it existed, and has what its runs need until they are

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use engine::execution::{Message, MessageAnswer};
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
@@ -16,40 +15,14 @@ use uuid::Uuid;
 
 use super::release::{Outside, deliver, reply};
 use crate::registry::namespaces::NamespaceById;
+use crate::schemas::cluster::Addressed;
+pub(crate) use crate::schemas::cluster::{Answers, Messages};
 use crate::shard::hash_slot::{shard_of, slot_of};
 use crate::shard::inbox::Inboxes;
 use crate::shard::inbox::call::{MessageCall, ReplyTo, Target};
 
 /// The most new messages in the requests that are made at one time.
 const MESSAGES_MAX: usize = 64;
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub struct Messages {
-    #[prost(message, repeated, tag = "1")]
-    all: Vec<Addressed>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct Addressed {
-    #[prost(bytes = "vec", tag = "1")]
-    namespace: Vec<u8>,
-    #[prost(uint32, tag = "2")]
-    kind: u32,
-    #[prost(string, tag = "3")]
-    id: String,
-    /// `None` is the current run.
-    #[prost(bytes = "vec", optional, tag = "4")]
-    run_id: Option<Vec<u8>>,
-    #[prost(bytes = "bytes", tag = "5")]
-    message: Bytes,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub struct Answers {
-    /// By the index of the message. One that was not taken has none.
-    #[prost(btree_map = "uint64, bytes", tag = "1")]
-    by_index: BTreeMap<u64, Bytes>,
-}
 
 impl PeerRequest for Messages {
     const KIND: Kind = Kind::Messages;

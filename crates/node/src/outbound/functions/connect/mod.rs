@@ -12,7 +12,6 @@ use base::offload;
 use base::sync::{Mutex, lock};
 use bytes::Bytes;
 use engine::events::function_run::answer::{Answer, Failure, Outcome, Response};
-use prost::Message;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
 use uuid::Uuid;
@@ -21,6 +20,7 @@ pub(crate) use self::replies::{Expected, Replies};
 use self::wire::{Frame, Reply, Request};
 use super::Drain;
 use super::over_http::Invocation;
+pub use crate::schemas::cluster::{Called, ForwardedCall};
 use peers::{Kind, PeerRequest, Peers, TransportError, id_of};
 
 /// How often a worker extends the lease of a call.
@@ -132,27 +132,11 @@ impl Drop for Assigned<'_> {
     }
 }
 
-/// Asks a node to give a call to one of its workers.
-#[derive(Clone, PartialEq, Message)]
-pub struct ForwardedCall {
-    #[prost(bytes = "bytes", tag = "1")]
-    namespace: Bytes,
-    #[prost(message, required, tag = "2")]
-    request: Request,
-}
-
 impl ForwardedCall {
     /// The namespace and the id of the function run.
     pub fn run(&self) -> (Uuid, &str) {
         (id_of(&self.namespace), &self.request.run_id)
     }
-}
-
-/// Says that no worker of a node has the call any more. If one has taken it and the owner has got no reply, the call is lost.
-#[derive(Clone, PartialEq, Message)]
-pub struct Called {
-    #[prost(bool, tag = "1")]
-    was_taken: bool,
 }
 
 impl PeerRequest for ForwardedCall {

@@ -1,0 +1,3 @@
+fn main() -> codegen::Result {
+    codegen::generate(&[(".steadfast.accounts.StoredGrant", "crate::StoredGrant")])
+}

@@ -1,0 +1,3 @@
+fn main() -> codegen::Result {
+    codegen::generate(&[(".steadfast.matching", "::engine::routing::matching")])
+}

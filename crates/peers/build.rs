@@ -1,0 +1,3 @@
+fn main() -> codegen::Result {
+    codegen::generate(&[])
+}
