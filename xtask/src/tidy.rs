@@ -19,6 +19,14 @@ const BANNED: &[(&str, &[&str])] = &[
 const LEFTOVERS: &[&str] =
     &[concat!("FIX", "ME"), concat!("XX", "X:"), concat!("todo", "!("), concat!("dbg", "!(")];
 
+/// The files of the product that may number the fields of messages themselves (docs/internals/stored-formats.md#messages-in-rust).
+const MESSAGES_IN_RUST: &[&str] = &[
+    "crates/access/src/accounts.rs",
+    "crates/api/src/operation.rs",
+    "crates/engine/src/machine/journal.rs",
+    "crates/engine/src/workflows/workflow/attempts.rs",
+];
+
 /// The longest file. A longer one probably does two things and should be split.
 const LINES_MAX: usize = 700;
 
@@ -54,11 +62,16 @@ fn check_file(file: &Path, text: &str, faults: &mut Vec<String>) {
             .push(format!("{name}: {lines} lines, more than {LINES_MAX}: does it do two things?"));
     }
     let in_tests = name.to_string().contains("tests");
+    let needs_schemas = file.starts_with("crates")
+        && !MESSAGES_IN_RUST.iter().any(|allowed| file == Path::new(allowed));
     for (number, line) in text.lines().enumerate() {
         let number = number + 1;
         let code = line.split("//").next().unwrap_or("");
         for word in LEFTOVERS.iter().filter(|word| line.contains(**word)) {
             faults.push(format!("{name}:{number}: leftover {word}"));
+        }
+        if needs_schemas && !in_tests && code.contains("#[prost(") {
+            faults.push(format!("{name}:{number}: define this message in the crate's proto/"));
         }
         for (folder, banned) in BANNED.iter().filter(|(folder, _)| file.starts_with(folder)) {
             for word in banned.iter().filter(|word| code.contains(**word) && !in_tests) {
@@ -95,4 +108,18 @@ fn files(folder: &Path, extensions: &[&str]) -> Vec<PathBuf> {
     }
     found.sort();
     found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn field_numbers_belong_in_schemas() {
+        for (file, expected) in [("crates/node/src/new.rs", 1), (MESSAGES_IN_RUST[0], 0)] {
+            let mut faults = Vec::new();
+            check_file(Path::new(file), r#"#[prost(bool, tag = "1")]"#, &mut faults);
+            assert_eq!(faults.len(), expected, "{file}");
+        }
+    }
 }
