@@ -134,6 +134,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     with_json(&set)
         .bytes(["."])
         .btree_map(["."])
+        .prost_path("crate::codec")
         .enable_type_names()
         .include_file("api.rs")
         .compile_fds(set)?;

@@ -49,7 +49,7 @@ pub fn generate(existing: &[(&str, &str)]) -> Result {
     for (name, path) in API.iter().chain(existing) {
         config.extern_path(*name, *path);
     }
-    config.btree_map(["."]).prost_types_path("::proto");
+    config.btree_map(["."]).prost_path("::proto::codec").prost_types_path("::proto");
     Ok(config.include_file("formats.rs").compile_fds(set)?)
 }
 

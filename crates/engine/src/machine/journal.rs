@@ -4,7 +4,7 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{BufMut, Bytes};
 use prost::{EncodeError, Message};
 use uuid::Uuid;
 
@@ -66,7 +66,7 @@ pub(crate) trait Journaled: ExecutionState + Sized {
     fn same_durable(&self, other: &Self) -> bool;
 
     /// Writes the durable part.
-    fn write_snapshot(&self, bytes: &mut BytesMut) -> Result<(), EncodeError>;
+    fn write_snapshot(&self, bytes: &mut Vec<u8>) -> Result<(), EncodeError>;
 
     /// Reads what [`Self::write_snapshot`] has written.
     fn read_snapshot(id: Arc<str>, run_id: Uuid, bytes: Bytes) -> Option<Self>;
@@ -77,10 +77,10 @@ pub(crate) trait Journaled: ExecutionState + Sized {
 
 /// The durable part of a state, with the format version in front.
 pub(crate) fn snapshot<S: Journaled>(state: &S) -> Option<Bytes> {
-    let mut bytes = BytesMut::new();
+    let mut bytes = Vec::new();
     bytes.put_u8(S::SNAPSHOT_VERSION);
     state.write_snapshot(&mut bytes).ok()?;
-    Some(bytes.freeze())
+    Some(bytes.into())
 }
 
 /// Loads a state from its journal, starting from a snapshot if there is one.

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use prost::{EncodeError, Message};
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
 use uuid::Uuid;
@@ -171,7 +171,7 @@ impl<R: Rules> Journaled for R {
     }
 
     /// One record needs no snapshot, so the shard never asks for one.
-    fn write_snapshot(&self, _bytes: &mut BytesMut) -> Result<(), EncodeError> {
+    fn write_snapshot(&self, _bytes: &mut Vec<u8>) -> Result<(), EncodeError> {
         Ok(())
     }
 

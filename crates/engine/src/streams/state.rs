@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use prost::{EncodeError, Message as _};
 use proto::steadfast::api::v1::AppendStreamRequest;
 use uuid::Uuid;
@@ -162,7 +162,7 @@ impl Journaled for State {
             && self.writer_sequence == other.writer_sequence
     }
 
-    fn write_snapshot(&self, bytes: &mut BytesMut) -> Result<(), EncodeError> {
+    fn write_snapshot(&self, bytes: &mut Vec<u8>) -> Result<(), EncodeError> {
         let snapshot = Snapshot {
             created: (*self.outline.created).clone(),
             head: self.outline.head.clone(),

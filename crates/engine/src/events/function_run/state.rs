@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use prost::{EncodeError, Message as _};
 use uuid::Uuid;
 
@@ -230,7 +230,7 @@ impl Journaled for State {
         self.stored == other.stored
     }
 
-    fn write_snapshot(&self, bytes: &mut BytesMut) -> Result<(), EncodeError> {
+    fn write_snapshot(&self, bytes: &mut Vec<u8>) -> Result<(), EncodeError> {
         self.stored.encode(bytes)
     }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use prost::{EncodeError, Message};
 use proto::temporal::api::enums::v1::ActivityExecutionStatus;
 use uuid::Uuid;
@@ -108,7 +108,7 @@ impl Journaled for State {
         self.identity() == other.identity() && self.core == other.core
     }
 
-    fn write_snapshot(&self, bytes: &mut BytesMut) -> Result<(), EncodeError> {
+    fn write_snapshot(&self, bytes: &mut Vec<u8>) -> Result<(), EncodeError> {
         self.core.encode(bytes)
     }
 

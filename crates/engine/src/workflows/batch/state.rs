@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use prost::{EncodeError, Message};
 use proto::steadfast::api::v1::DescribeBulkActionResponse;
 use proto::temporal::api::workflowservice::v1::DescribeBatchOperationResponse;
@@ -160,7 +160,7 @@ impl Journaled for State {
             && self.seq == other.seq
     }
 
-    fn write_snapshot(&self, bytes: &mut BytesMut) -> Result<(), EncodeError> {
+    fn write_snapshot(&self, bytes: &mut Vec<u8>) -> Result<(), EncodeError> {
         let snapshot = Created {
             namespace_id: Bytes::copy_from_slice(self.namespace_id.as_bytes()),
             job: (*self.job).clone(),

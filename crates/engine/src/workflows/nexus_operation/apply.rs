@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use prost::{EncodeError, Message};
 use proto::temporal::api::enums::v1::NexusOperationExecutionStatus as Status;
 use uuid::Uuid;
@@ -77,7 +77,7 @@ impl Journaled for State {
             && self.core == other.core
     }
 
-    fn write_snapshot(&self, bytes: &mut BytesMut) -> Result<(), EncodeError> {
+    fn write_snapshot(&self, bytes: &mut Vec<u8>) -> Result<(), EncodeError> {
         let snapshot = Snapshot {
             core: Some(self.core.clone()),
             operation: Some(NexusOperationEntry::of((&0, &self.operation))),

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use prost::{EncodeError, Message};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
@@ -160,7 +160,7 @@ impl Journaled for State {
         self.id == other.id && self.core == other.core
     }
 
-    fn write_snapshot(&self, bytes: &mut BytesMut) -> Result<(), EncodeError> {
+    fn write_snapshot(&self, bytes: &mut Vec<u8>) -> Result<(), EncodeError> {
         self.core.encode(bytes)
     }
 

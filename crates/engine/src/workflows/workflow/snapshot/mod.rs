@@ -10,7 +10,7 @@ mod versioning;
 
 use std::sync::Arc;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{BufMut, Bytes};
 use prost::Message;
 use uuid::Uuid;
 
@@ -33,10 +33,10 @@ pub fn lean_snapshot(state: &State, is_left_out: &dyn Fn(EventId) -> bool) -> Op
             activity.scheduled.as_mut()?.input = None;
         }
     }
-    let mut bytes = BytesMut::with_capacity(1 + message.encoded_len());
+    let mut bytes = Vec::with_capacity(1 + message.encoded_len());
     bytes.put_u8(VERSION);
     message.encode(&mut bytes).ok()?;
-    Some(bytes.freeze())
+    Some(bytes.into())
 }
 
 /// Decodes a state. `None` when the bytes have another version, belong to another run, or are damaged.

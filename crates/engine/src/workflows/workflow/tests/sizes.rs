@@ -1,6 +1,6 @@
 //! The sizes of a history. The crate `chunks` tests them with real envelopes.
 
-use bytes::{BufMut as _, BytesMut};
+use bytes::BufMut as _;
 use prost::Message as _;
 
 use super::script::Script;
@@ -36,10 +36,10 @@ fn the_events_of_an_older_snapshot_are_of_no_kind() {
     let bytes = snapshot(&state).expect("a snapshot");
     let mut older = Snapshot::decode(bytes.slice(1..)).expect("a snapshot");
     older.core.as_mut().expect("a core").event_sizes.clear();
-    let mut stored = BytesMut::from(&bytes[..1]);
+    let mut stored = Vec::from(&bytes[..1]);
     stored.put_slice(&older.encode_to_vec());
     let loaded =
-        load(state.workflow_id.clone(), state.run_id, Some(stored.freeze()), []).expect("a state");
+        load(state.workflow_id.clone(), state.run_id, Some(stored.into()), []).expect("a state");
     assert!(loaded.same_durable(&state));
     let fillers: Vec<_> = loaded.fillers().iter().map(|it| (it.filler, it.stored)).collect();
     assert_eq!(fillers, [(Filler::Other, state.core.history_size)]);
