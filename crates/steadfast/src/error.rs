@@ -1,4 +1,4 @@
-//! Why a process cannot start its node or go on, and why a command has failed.
+//! Why a process cannot start its node or go on.
 
 use std::io;
 use std::net::IpAddr;
@@ -10,9 +10,6 @@ use store::survey::CommitObstacle;
 use store::{PostgresError, StoreError};
 
 use crate::config::FlagError;
-
-/// The error of a whole command. It is only printed.
-pub(crate) type CommandError = Box<dyn std::error::Error>;
 
 /// An `address` is that of the database, without its password.
 #[derive(Debug, thiserror::Error)]
@@ -59,6 +56,12 @@ pub(crate) enum ProcessError {
     OpensCluster,
     #[error(transparent)]
     Start(#[from] StartError),
+    #[error(transparent)]
+    Crontab(#[from] crontab::Error),
+    #[error("--cron: {0}")]
+    EmbeddedCrontab(crontab::Error),
+    #[error("the crontab cannot start: {0}")]
+    CrontabRuntime(io::Error),
     #[error("{task} has ended unexpectedly; start the server again")]
     TaskEnded { task: String },
 }

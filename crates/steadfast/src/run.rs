@@ -12,6 +12,7 @@ mod sockets;
 mod waiting;
 
 use std::backtrace::{Backtrace, BacktraceStatus};
+use std::fmt::Display;
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -25,7 +26,7 @@ use self::process::{Next, Process};
 use crate::config::cron::CronCommand;
 use crate::config::{Dev, FlagError, FromFile, LogFormat, TestServer};
 use crate::dynamic_config::{SettingError, Settings};
-use crate::error::{CommandError, ProcessError};
+use crate::error::ProcessError;
 use crate::output::Output;
 use crate::stop;
 
@@ -35,20 +36,18 @@ pub(crate) fn serve_until_stopped(
     test: Option<&TestServer>,
     file: &FromFile,
 ) -> ExitCode {
-    with_stderr(|stderr| {
-        run(dev, test, stderr).map_err(|error| file.locate(&error.to_string()).into())
-    })
+    with_stderr(|stderr| run(dev, test, stderr).map_err(|error| file.locate(&error.to_string())))
 }
 
 /// The same for a crontab whose server is another process.
 pub(crate) fn crontab_until_stopped(asked: &CronCommand, server: crontab::Server) -> ExitCode {
     with_stderr(|stderr| {
         log_to(stderr, &asked.log_level, asked.log_format)?;
-        Ok(cron::alone(asked.source(), server, stderr)?)
+        cron::alone(asked.source(), server, stderr)
     })
 }
 
-fn with_stderr(work: impl FnOnce(&Output) -> Result<(), CommandError>) -> ExitCode {
+fn with_stderr<E: Display>(work: impl FnOnce(&Output) -> Result<(), E>) -> ExitCode {
     let stderr = match Output::start(std::io::stderr()) {
         Ok(stderr) => stderr,
         Err(error) => {
@@ -67,7 +66,7 @@ fn with_stderr(work: impl FnOnce(&Output) -> Result<(), CommandError>) -> ExitCo
     code
 }
 
-fn run(dev: Dev, test: Option<&TestServer>, stderr: &Output) -> Result<(), CommandError> {
+fn run(dev: Dev, test: Option<&TestServer>, stderr: &Output) -> Result<(), ProcessError> {
     let level = match dev.log_level.as_str() {
         // As cron does, the server logs each run.
         "warn" if dev.crontab.is_set() => "warn,steadfast_crontab=info",
@@ -81,7 +80,8 @@ fn run(dev: Dev, test: Option<&TestServer>, stderr: &Output) -> Result<(), Comma
         if let Some(control) = control {
             control.stop().await;
         }
-    })?;
+    })
+    .map_err(ProcessError::Signals)?;
     let settings = settings(&dev)?;
     report(&dev, &settings, stderr);
     let mut process = Process::new(dev, settings, test)?;
@@ -97,7 +97,7 @@ fn run(dev: Dev, test: Option<&TestServer>, stderr: &Output) -> Result<(), Comma
         let Ok(Next::StartAgain(reason)) = next else {
             // All acknowledged work is on disk. We do not wait for tasks that still run: they may hang.
             runtime.shutdown_background();
-            return Ok(next.map(drop)?);
+            return next.map(drop);
         };
         // What the node has in memory is wrong now. All of it ends with the runtime.
         runtime.shutdown_timeout(Duration::from_secs(1));

@@ -31,24 +31,19 @@ pub(crate) type Extension = Arc<OnceLock<Duration>>;
 pub(crate) fn watch(
     log: Output,
     prepare: impl Future<Output = ()> + Send + 'static,
-) -> Result<oneshot::Receiver<Extension>, String> {
-    let wrong = |error: std::io::Error| format!("signals cannot be received: {error}");
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(wrong)?;
+) -> std::io::Result<oneshot::Receiver<Extension>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut signals = {
         let _entered = runtime.enter();
-        StopSignals::watch().map_err(wrong)?
+        StopSignals::watch()?
     };
     let (tell, told) = oneshot::channel();
-    std::thread::Builder::new()
-        .name("signals".to_owned())
-        .spawn(move || {
-            let code =
-                runtime.block_on(supervise(async || signals.next().await, prepare, tell, STOP_MAX));
-            log.finish();
-            std::process::exit(code);
-        })
-        .map_err(wrong)?;
+    std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
+        let code =
+            runtime.block_on(supervise(async || signals.next().await, prepare, tell, STOP_MAX));
+        log.finish();
+        std::process::exit(code);
+    })?;
     Ok(told)
 }
 

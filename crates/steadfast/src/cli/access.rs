@@ -10,13 +10,13 @@ use prost::Name;
 use proto::steadfast::api::v1 as own;
 
 use super::connect::Server;
+use super::error::{CommandError, Result};
 use super::page::{Style, printable};
 use super::print::{json, table};
 use crate::config::TextOrJson;
 use crate::config::access_command::{Access, AccessCommand, Purpose, RoleOf};
-use crate::error::CommandError;
 
-pub(super) async fn access(asked: &Access, style: Style) -> Result<String, CommandError> {
+pub(super) async fn access(asked: &Access, style: Style) -> Result<String> {
     let dialog = Dialog { server: Server::connect(&asked.remote).await?, output: asked.output };
     let bare = |kind: &str, name: &str| name.strip_prefix(kind).unwrap_or(name).to_owned();
     match asked.command.clone() {
@@ -110,7 +110,7 @@ impl Dialog<'_> {
         &self,
         request: R,
         text: impl FnOnce(R::Response) -> String,
-    ) -> Result<String, CommandError> {
+    ) -> Result<String> {
         let answer = self.server.call(request).await?;
         match self.output {
             TextOrJson::Text => Ok(text(answer)),
@@ -122,7 +122,7 @@ impl Dialog<'_> {
         &self,
         request: R,
         done: &str,
-    ) -> Result<String, CommandError> {
+    ) -> Result<String> {
         self.ask(request, |_| printable(done) + "\n").await
     }
 
@@ -155,12 +155,12 @@ fn note(text: &str) {
     let _ = writeln!(stderr(), "{}", printable(text));
 }
 
-fn password(from_stdin: bool) -> Result<String, String> {
+fn password(from_stdin: bool) -> Result<String> {
     if !from_stdin {
         return Ok(Secret::password().expose().to_owned());
     }
     let mut line = String::new();
-    stdin().read_line(&mut line).map_err(|error| format!("stdin cannot be read: {error}"))?;
+    stdin().read_line(&mut line).map_err(CommandError::unreadable("stdin"))?;
     Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }
 

@@ -2,16 +2,16 @@
 
 use std::process::ExitCode;
 
+use super::error::{CommandError, Result};
 use super::page::printable;
 use crate::config::Dev;
-use crate::error::CommandError;
 
 /// One line for each receiver. The command fails if one of them has not got the alert.
-pub(super) async fn test(dev: &Dev) -> Result<(String, ExitCode), CommandError> {
+pub(super) async fn test(dev: &Dev) -> Result<(String, ExitCode)> {
     // Without `--ui-url`, only a running server knows its address.
     let options = dev.alerts.options(&dev.pings, dev.ui_url.clone())?;
-    let options = options
-        .ok_or("there is no receiver; give --alert-webhook, --alert-email or --alert-ping")?;
+    let missing = "there is no receiver; give --alert-webhook, --alert-email or --alert-ping";
+    let options = options.ok_or(CommandError::Usage(missing))?;
     let outcomes = options.send_test().await;
     let lines = outcomes.iter().map(|(receiver, outcome)| match outcome {
         Ok(()) => format!("{receiver}: delivered\n"),

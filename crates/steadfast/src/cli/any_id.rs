@@ -3,6 +3,7 @@
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use proto::steadfast::api::v1::{EventOutcome, FindWorkRequest, FoundWork, WorkKind};
 
+use super::error::{CommandError, Result, user_error};
 use super::page::printable;
 use super::session::{Session, remark};
 use super::temporal::Target;
@@ -24,7 +25,7 @@ fn request(session: &Session<'_>, id: &str, is_exact: bool) -> FindWorkRequest {
 ///
 /// # Errors
 /// Several things have it, or one that the server does not explain. The text has their commands.
-pub(super) async fn target(session: &Session<'_>, id: &str) -> Result<Option<Target>, String> {
+pub(super) async fn target(session: &Session<'_>, id: &str) -> Result<Option<Target>> {
     // An older server has no search, and then only knows that there is no such workflow.
     let Ok(answer) = session.client.call(request(session, id, true)).await else { return Ok(None) };
     let mut found = answer.found;
@@ -42,23 +43,23 @@ pub(super) async fn target(session: &Session<'_>, id: &str) -> Result<Option<Tar
         found = event.outcomes.iter().filter_map(receiver).collect();
         if found.is_empty() {
             let outcomes = event::outcomes(&event).replace('\n', "; ");
-            return Err(printable(&format!("the event {id} has started no run: {outcomes}")));
+            return Err(user_error!("the event {id} has started no run: {outcomes}"));
         }
         heading = format!("the event {id} has reached several runs; choose one:");
     }
     match found.as_slice() {
         [] => Ok(None),
         [only] => the_only(session, only).map(Some),
-        several => Err(printable(&heading) + &listed(session, several)),
+        several => Err(CommandError::User(printable(&heading) + &listed(session, several))),
     }
 }
 
 /// An explanation begins with "it", so a remark says what that is.
-fn the_only(session: &Session<'_>, found: &FoundWork) -> Result<Target, String> {
+fn the_only(session: &Session<'_>, found: &FoundWork) -> Result<Target> {
     let what = printable(&described(found));
     let Some(target) = explainable(session, found) else {
         let see = find::command(session, found).map(|it| format!("; see {it}"));
-        return Err(format!("this is {what}{}", see.unwrap_or_default()));
+        return Err(user_error!("this is {what}{}", see.unwrap_or_default()));
     };
     if !session.is_json {
         remark(&format!("About {what}:\n"));

@@ -8,6 +8,7 @@ use proto::steadfast::api::v1::{AuditEntry, AuditOutcome, ListAuditEntriesReques
 use ui::AuditFormat;
 
 use super::connect::Server;
+use super::error::Result;
 use super::page::{Style, printable};
 use super::session::{print, remark};
 use super::words::to_wire;
@@ -18,7 +19,7 @@ const TEXT_LIMIT: usize = 100;
 
 /// # Errors
 /// One line that says why the output is not complete.
-pub(super) async fn audit(asked: &Audit, style: Style) -> Result<(), String> {
+pub(super) async fn audit(asked: &Audit, style: Style) -> Result<()> {
     let server = Server::connect(&asked.remote).await?.listing(asked.namespace.as_deref());
     let mut request = request(asked);
     if let Some(path) = &asked.append {

@@ -14,8 +14,8 @@ use proto::temporal::api::errordetails::v1::PermissionDeniedFailure;
 use rustls::{AlertDescription, CertificateError};
 use tonic::{Code, Status};
 
-use super::page::printable;
-use crate::config::{Remote, Security};
+use super::error::{CommandError, Result, user_error};
+use crate::config::{FlagError, Remote, Security};
 
 const LONG_CALL_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -28,7 +28,7 @@ pub(super) struct Server<'a> {
 }
 
 impl<'a> Server<'a> {
-    pub(super) async fn connect(remote: &'a Remote) -> Result<Self, String> {
+    pub(super) async fn connect(remote: &'a Remote) -> Result<Self> {
         Ok(Self { client: connect(remote).await?, remote, asks_for_all: false })
     }
 
@@ -40,7 +40,7 @@ impl<'a> Server<'a> {
     pub(super) async fn call<R: proto::Request + 'static>(
         &self,
         request: R,
-    ) -> Result<R::Response, String> {
+    ) -> Result<R::Response> {
         self.in_words(self.client.call(request).await)
     }
 
@@ -48,13 +48,13 @@ impl<'a> Server<'a> {
     pub(super) async fn call_long<R: proto::Request + 'static>(
         &self,
         request: R,
-    ) -> Result<R::Response, String> {
+    ) -> Result<R::Response> {
         self.in_words(self.client.send(Method::of::<R>(), request, LONG_CALL_TIMEOUT).await)
     }
 
-    fn in_words<T>(&self, answer: Result<T, Status>) -> Result<T, String> {
+    fn in_words<T>(&self, answer: Result<T, Status>) -> Result<T> {
         answer.map_err(|status| {
-            printable(&match client::detail::<PermissionDeniedFailure>(&status) {
+            let text = match client::detail::<PermissionDeniedFailure>(&status) {
                 Some(PermissionDeniedFailure { reason })
                     if self.asks_for_all && is_about_role(&reason) =>
                 {
@@ -63,40 +63,41 @@ impl<'a> Server<'a> {
                     )
                 }
                 _ => failure(self.remote, &status),
-            })
+            };
+            CommandError::Call { code: status.code(), text }
         })
     }
 }
 
 /// # Errors
 /// One line that says what is wrong, and which flag helps.
-pub(super) async fn connect(remote: &Remote) -> Result<Client, String> {
+pub(super) async fn connect(remote: &Remote) -> Result<Client> {
     let connected = Client::connect_watchful(&remote.address, &options(remote)?).await;
     let hint = "steadfast dev starts one, --address names another";
     connected.map_err(|error| no_connection(remote, &error, hint))
 }
 
 /// As [`connect`], for a server that may be Temporal's. `hint` says what to do if no server answers.
-pub(super) async fn connect_with_hint(remote: &Remote, hint: &str) -> Result<Client, String> {
+pub(super) async fn connect_with_hint(remote: &Remote, hint: &str) -> Result<Client> {
     let connected = Client::connect_with(&remote.address, &options(remote)?).await;
     connected.map_err(|error| no_connection(remote, &error, hint))
 }
 
-fn no_connection(remote: &Remote, error: &(dyn Error + 'static), hint: &str) -> String {
-    tls_failure(remote, error).unwrap_or_else(|| {
+fn no_connection(remote: &Remote, error: &(dyn Error + 'static), hint: &str) -> CommandError {
+    CommandError::Connect(tls_failure(remote, error).unwrap_or_else(|| {
         format!("no server answers at {} ({}); {hint}", remote.address, origin(error))
-    })
+    }))
 }
 
-pub(super) fn options(remote: &Remote) -> Result<ConnectOptions, String> {
+pub(super) fn options(remote: &Remote) -> Result<ConnectOptions> {
     let api_key = remote.security.api_key().map(str::parse::<ApiKey>).transpose();
     Ok(ConnectOptions {
-        api_key: api_key.map_err(|error| format!("--api-key: {error}"))?,
+        api_key: api_key.map_err(|error| FlagError::value("--api-key", error))?,
         tls: remote.uses_tls().then(|| tls(&remote.security)).transpose()?,
     })
 }
 
-fn tls(flags: &Security) -> Result<Tls, String> {
+fn tls(flags: &Security) -> Result<Tls> {
     let authorities = pem("ca", flags.tls_ca_path.as_deref(), flags.tls_ca_data.as_ref())?;
     let chain = pem("cert", flags.tls_cert_path.as_deref(), flags.tls_cert_data.as_ref())?;
     let key = pem("key", flags.tls_key_path.as_deref(), flags.tls_key_data.as_ref())?;
@@ -108,21 +109,21 @@ fn tls(flags: &Security) -> Result<Tls, String> {
     let identity = match (&chain, &key) {
         (Some(chain), Some(key)) => Some(Identity { chain, key }),
         (None, None) => None,
-        _ => return Err("--tls-cert-path and --tls-key-path need each other".to_owned()),
+        _ => return Err(FlagError::NeedEachOther("--tls-cert-path", "--tls-key-path").into()),
     };
-    Tls::new(trust, identity, flags.tls_server_name.as_deref())
-        .map_err(|error| format!("{error}; see the --tls flags in --help"))
+    Ok(Tls::new(trust, identity, flags.tls_server_name.as_deref())?)
 }
 
 /// The text that `--tls-WHAT-path` or `--tls-WHAT-data` gives.
-fn pem(what: &str, path: Option<&Path>, data: Option<&Secret>) -> Result<Option<Vec<u8>>, String> {
+fn pem(what: &str, path: Option<&Path>, data: Option<&Secret>) -> Result<Option<Vec<u8>>> {
     match (path, data) {
         (Some(_), Some(_)) => {
-            Err(format!("--tls-{what}-path and --tls-{what}-data exclude each other"))
+            Err(user_error!("--tls-{what}-path and --tls-{what}-data exclude each other"))
         }
-        (Some(path), None) => std::fs::read(path).map(Some).map_err(|error| {
-            format!("--tls-{what}-path: {} cannot be read: {error}", path.display())
-        }),
+        (Some(path), None) => {
+            let flag = format!("--tls-{what}-path: {}", path.display());
+            std::fs::read(path).map(Some).map_err(CommandError::unreadable(&flag))
+        }
         (None, data) => Ok(data.map(|data| data.expose().into())),
     }
 }

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Read, stdin};
 use std::path::Path;
 
+use super::error::{CommandError, Result, user_error};
 use super::page::printable;
 use crate::config::calling::Data;
 
@@ -19,7 +20,7 @@ pub(super) struct Given {
 
 impl Given {
     /// `None` if the user has given no data.
-    pub(super) fn read(data: &Data) -> Result<Option<Self>, String> {
+    pub(super) fn read(data: &Data) -> Result<Option<Self>> {
         let file = data.data_file.as_deref();
         let (source, text) = match (data.data.as_deref(), file) {
             (None, None) => return Ok(None),
@@ -29,16 +30,16 @@ impl Given {
             }
             _ => ("the standard input".to_owned(), text_of(stdin())),
         };
-        let text = text.map_err(|error| format!("{source} cannot be read: {error}"))?;
+        let text = text.map_err(CommandError::unreadable(&source))?;
         if text.trim().is_empty() {
-            return Err(format!("{source} is empty; give JSON, such as {{}}"));
+            return Err(user_error!("{source} is empty; give JSON, such as {{}}"));
         }
         Ok(Some(Self { source, text }))
     }
 
-    pub(super) fn json(&self) -> Result<String, String> {
+    pub(super) fn json(&self) -> Result<String> {
         let json = text::typed::json(&self.text).map(|json| json.trim().to_owned());
-        json.map_err(|mistake| printable(&format!("{}: {mistake}", self.source)))
+        json.map_err(|mistake| user_error!("{}: {mistake}", self.source))
     }
 }
 

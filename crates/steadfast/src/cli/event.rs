@@ -8,6 +8,7 @@ use proto::steadfast::api::v1::{
 use serde::Deserialize;
 
 use super::data::Given;
+use super::error::Result;
 use super::function::status_word;
 use super::json::{self, Json, given, object};
 use super::listing::{Item, Listing};
@@ -19,7 +20,7 @@ use crate::config::event_command::{EventCommand, ListEvents, SendEvent};
 
 const PAGE_MAX: usize = 100;
 
-pub(super) async fn event(session: &Session<'_>, asked: &EventCommand) -> Result<(), String> {
+pub(super) async fn event(session: &Session<'_>, asked: &EventCommand) -> Result<()> {
     match asked {
         EventCommand::Send(asked) => send(session, asked).await,
         EventCommand::List(asked) => list(session, asked).await,
@@ -30,7 +31,7 @@ pub(super) async fn event(session: &Session<'_>, asked: &EventCommand) -> Result
     }
 }
 
-async fn send(session: &Session<'_>, asked: &SendEvent) -> Result<(), String> {
+async fn send(session: &Session<'_>, asked: &SendEvent) -> Result<()> {
     let data = Given::read(&asked.data)?;
     let json = match (&asked.name, &data) {
         (None, Some(whole)) => whole_events(whole)?,
@@ -62,7 +63,7 @@ async fn send(session: &Session<'_>, asked: &SendEvent) -> Result<(), String> {
 }
 
 /// One event, a list of them, or one in each line.
-fn whole_events(given: &Given) -> Result<String, String> {
+fn whole_events(given: &Given) -> Result<String> {
     given.json().or_else(|mistake| {
         let lines = given.text.lines().filter(|line| !line.trim().is_empty());
         let lines: Result<Vec<_>, _> = lines.map(text::typed::json).collect();
@@ -70,7 +71,7 @@ fn whole_events(given: &Given) -> Result<String, String> {
     })
 }
 
-async fn list(session: &Session<'_>, asked: &ListEvents) -> Result<(), String> {
+async fn list(session: &Session<'_>, asked: &ListEvents) -> Result<()> {
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
     let mut request = ListEventsRequest {
         namespace: session.namespace.clone(),
@@ -99,7 +100,7 @@ async fn list(session: &Session<'_>, asked: &ListEvents) -> Result<(), String> {
     }
 }
 
-pub(super) async fn describe(session: &Session<'_>, id: &str) -> Result<Event, String> {
+pub(super) async fn describe(session: &Session<'_>, id: &str) -> Result<Event> {
     let request = DescribeEventRequest { namespace: session.namespace.clone(), id: id.to_owned() };
     Ok(session.call(request).await?.event.unwrap_or_default())
 }

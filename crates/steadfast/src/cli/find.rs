@@ -2,6 +2,7 @@
 
 use proto::steadfast::api::v1::{FindWorkRequest, FoundWork, SearchProgress, WorkKind};
 
+use super::error::Result;
 use super::json::{Json, given, object};
 use super::listing::{Item, Listing};
 use super::session::Session;
@@ -10,7 +11,7 @@ use super::temporal;
 use super::words::{of_wire, rfc_3339, word};
 use crate::config::work::{Find, FoundKind};
 
-pub(super) async fn find(session: &Session<'_>, asked: &Find) -> Result<(), String> {
+pub(super) async fn find(session: &Session<'_>, asked: &Find) -> Result<()> {
     let mut request = FindWorkRequest {
         namespace: session.namespace.clone(),
         text: asked.text.clone(),

@@ -6,6 +6,7 @@ use std::mem::take;
 use proto::steadfast::api::v1::SearchProgress;
 
 use super::bar::Bar;
+use super::error::Result;
 use super::json::{self, Json};
 use super::page::printable;
 use super::session::{Session, print, remark};
@@ -59,11 +60,7 @@ impl<'s> Listing<'s> {
     }
 
     /// Prints all items. `if_empty` is the sentence for people if there are none.
-    pub(super) fn of<I: Item>(
-        session: &'s Session<'s>,
-        items: &[I],
-        if_empty: &str,
-    ) -> Result<(), String> {
+    pub(super) fn of<I: Item>(session: &'s Session<'s>, items: &[I], if_empty: &str) -> Result<()> {
         let mut listing = Self::new(session, Limit { limit: Some(0) });
         listing.add(items)?;
         listing.end(false, if_empty)
@@ -79,7 +76,7 @@ impl<'s> Listing<'s> {
         if self.is_read { left } else { 0 }
     }
 
-    pub(super) fn add<I: Item>(&mut self, items: &[I]) -> Result<(), String> {
+    pub(super) fn add<I: Item>(&mut self, items: &[I]) -> Result<()> {
         self.columns = I::COLUMNS;
         self.has_more |= items.len() > self.wanted();
         let mut text = String::new();
@@ -112,7 +109,7 @@ impl<'s> Listing<'s> {
     }
 
     /// `has_more` says whether the server has further pages.
-    pub(super) fn end(mut self, has_more: bool, if_empty: &str) -> Result<(), String> {
+    pub(super) fn end(mut self, has_more: bool, if_empty: &str) -> Result<()> {
         self.bar = Bar::hidden();
         let text = match (self.session.is_json, self.count) {
             (true, 0) => "[]\n".to_owned(),

@@ -15,10 +15,12 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeBatchOperationRequest, DescribeBatchOperationResponse, StopBatchOperationRequest,
 };
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tonic::{Code, Status};
 use uuid::Uuid;
 
 use super::NEEDS_ATTENTION;
 use super::bar::Bar;
+use super::error::{CommandError, Result, user_error};
 use super::json::{Json, given, object};
 use super::page::printable;
 use super::session::{Session, print, remark};
@@ -79,23 +81,20 @@ impl Report {
     ///
     /// # Errors
     /// If the only one has failed.
-    pub(super) fn of_named(
-        verb: Verb,
-        outcomes: Vec<(String, Result<(), String>)>,
-    ) -> Result<Self, String> {
-        if let [(_, Err(error))] = outcomes.as_slice() {
-            return Err(error.clone());
-        }
+    pub(super) fn of_named(verb: Verb, mut outcomes: Vec<(String, Result<()>)>) -> Result<Self> {
         let count = outcomes.len() as i64;
-        let failure = |(id, outcome): (String, Result<(), String>)| {
-            Some(BulkTarget { id, error: outcome.err()?, ..BulkTarget::default() })
+        if let Some((_, Err(error))) = outcomes.pop_if(|(_, it)| count == 1 && it.is_err()) {
+            return Err(error);
+        }
+        let failure = |(id, outcome): (String, Result<()>)| {
+            Some(BulkTarget { id, error: outcome.err()?.to_string(), ..BulkTarget::default() })
         };
         let failures = Vec::from_iter(outcomes.into_iter().filter_map(failure));
         let failed = failures.len() as i64;
         Ok(Self { verb, count, done: count - failed, failed, failures, ..Self::default() })
     }
 
-    pub(super) fn print(&self, session: &Session<'_>) -> Result<ExitCode, String> {
+    pub(super) fn print(&self, session: &Session<'_>) -> Result<ExitCode> {
         session.answer(&self.json(), &self.text(session))?;
         let is_whole = self.failed == 0 && self.state != State::Stopped;
         Ok(if is_whole { ExitCode::SUCCESS } else { ExitCode::from(NEEDS_ATTENTION) })
@@ -180,7 +179,7 @@ pub(super) async fn act(
     action: BulkAction,
     many: &Many,
     scope: &str,
-) -> Result<ExitCode, String> {
+) -> Result<ExitCode> {
     let verb = action.verb();
     let PreviewBulkActionResponse { count, sample, snapshot, left_out_count, .. } =
         preview(session, &action).await?;
@@ -222,10 +221,7 @@ pub(super) async fn act(
     if many.no_wait { report.print(session) } else { watch(session, report, interrupts).await }
 }
 
-async fn preview(
-    session: &Session<'_>,
-    action: &BulkAction,
-) -> Result<PreviewBulkActionResponse, String> {
+async fn preview(session: &Session<'_>, action: &BulkAction) -> Result<PreviewBulkActionResponse> {
     let (bar, mut next_page_token) = (Bar::new(), Default::default());
     loop {
         let (namespace, action) = (session.namespace.clone(), Some(action.clone()));
@@ -260,30 +256,28 @@ fn shown(session: &Session<'_>, report: &Report, scope: &str) -> String {
 }
 
 /// `what` is such as "retry 3 jobs".
-pub(super) fn ask(what: &str) -> Result<(), String> {
+pub(super) fn ask(what: &str) -> Result<()> {
     if !stdin().is_terminal() || !stderr().is_terminal() {
-        return Err(format!("nothing has changed; without a terminal, pass --yes to {what}"));
+        return Err(user_error!("nothing has changed; without a terminal, pass --yes to {what}"));
     }
     remark(&format!("Do you want to {what}? [y/N] "));
     let mut answer = String::new();
-    stdin()
-        .read_line(&mut answer)
-        .map_err(|error| format!("the answer cannot be read: {error}"))?;
+    stdin().read_line(&mut answer).map_err(CommandError::unreadable("the answer"))?;
     match answer.trim().to_lowercase().as_str() {
         "y" | "yes" => Ok(()),
-        _ => Err("you have not agreed, so nothing has changed".to_owned()),
+        _ => Err(user_error!("you have not agreed, so nothing has changed")),
     }
 }
 
-fn interrupts() -> Result<Signal, String> {
-    signal(SignalKind::interrupt()).map_err(|error| format!("Ctrl-C cannot be handled: {error}"))
+fn interrupts() -> Result<Signal> {
+    signal(SignalKind::interrupt()).map_err(CommandError::Interrupts)
 }
 
 async fn watch(
     session: &Session<'_>,
     mut report: Report,
     mut interrupts: Signal,
-) -> Result<ExitCode, String> {
+) -> Result<ExitCode> {
     let id = report.id.clone();
     tokio::select! {
         followed = follow(session, &mut report) => followed?,
@@ -296,7 +290,7 @@ async fn watch(
 }
 
 /// Waits for the end, and completes the report.
-async fn follow(session: &Session<'_>, report: &mut Report) -> Result<(), String> {
+async fn follow(session: &Session<'_>, report: &mut Report) -> Result<()> {
     let bar = Bar::new();
     let mut backoff = BACKOFF;
     while report.state == State::Running {
@@ -327,10 +321,7 @@ fn details_of(session: &Session<'_>, id: &str) -> DescribeBulkActionRequest {
     DescribeBulkActionRequest { namespace: session.namespace.clone(), job_id: id.to_owned() }
 }
 
-async fn describe(
-    session: &Session<'_>,
-    id: &str,
-) -> Result<DescribeBatchOperationResponse, String> {
+async fn describe(session: &Session<'_>, id: &str) -> Result<DescribeBatchOperationResponse> {
     let (began, namespace) = (Instant::now(), session.namespace.clone());
     let request = DescribeBatchOperationRequest { namespace, job_id: id.to_owned() };
     loop {
@@ -342,26 +333,26 @@ async fn describe(
             Err(_) if began.elapsed() < OUTAGE_TIMEOUT => tokio::time::sleep(BACKOFF.max()).await,
             Err(status) => {
                 let watch = session.command("batch watch", &[id], &[]).unwrap_or_default();
-                return Err(format!(
-                    "{}; when it is back, see {watch}",
-                    session.refusal(&status).await
-                ));
+                let cause = session.refusal(&status).await;
+                return Err(user_error!("{cause}; when it is back, see {watch}"));
             }
         }
     }
 }
 
-async fn refusal(session: &Session<'_>, id: &str, status: &tonic::Status) -> String {
+async fn refusal(session: &Session<'_>, id: &str, status: &Status) -> CommandError {
     match session.refusal(status).await {
-        text if status.code() == tonic::Code::NotFound && text == status.message() => {
-            printable(&format!("there is no action {id} in the namespace {}", session.namespace))
+        CommandError::Call { code: Code::NotFound, text }
+            if printable(&text) == status.message() =>
+        {
+            user_error!("there is no action {id} in the namespace {}", session.namespace)
         }
-        text => text,
+        error => error,
     }
 }
 
 /// `steadfast batch`.
-pub(super) async fn batch(session: &Session<'_>, asked: &BatchCommand) -> Result<ExitCode, String> {
+pub(super) async fn batch(session: &Session<'_>, asked: &BatchCommand) -> Result<ExitCode> {
     let (BatchCommand::Watch { id } | BatchCommand::Stop { id }) = asked;
     let is_running = describe(session, id).await?.state() == BatchOperationState::Running;
     let details = session.client.call(details_of(session, id)).await.ok();

@@ -9,11 +9,11 @@ use client::{BoxFuture, Client, Method, Transport};
 use tokio::sync::Mutex;
 
 use super::connect::{connect, failure};
+use super::error::{CommandError, Result};
 use super::session::remark;
 use crate::config::{Mcp, Remote};
-use crate::error::CommandError;
 
-pub(super) async fn serve(flags: &Mcp) -> Result<(), CommandError> {
+pub(super) async fn serve(flags: &Mcp) -> Result<()> {
     if stdin().is_terminal() {
         remark("This command is for an MCP client, which starts it: see steadfast mcp --help.\n");
     }
@@ -34,9 +34,10 @@ struct Connection {
 impl Connection {
     async fn exchange(&self, method: Method, request: Bytes) -> Result<Bytes, Failure> {
         let connected = self.client.lock().await.clone();
+        let away = |error: CommandError| Failure::Away(error.to_string());
         let client = match connected {
             Some(client) => client,
-            None => connect(&self.remote).await.map_err(Failure::Away)?.named(CLIENT_NAME),
+            None => connect(&self.remote).await.map_err(away)?.named(CLIENT_NAME),
         };
         let answer = client.call_raw(method, request).await;
         *self.client.lock().await =

@@ -3,13 +3,14 @@
 use node::peers::{COLD_LEVEL, Contact};
 use store::{Member, Migration, PostgresAddress, PostgresError, PostgresStore};
 
+use super::error::{CommandError, Result};
 use crate::config::Migrate;
-use crate::error::{CommandError, ProcessError};
+use crate::error::ProcessError;
 
 /// Returns one line that says what has changed, and one more if something is left to do.
-pub(super) async fn migrate(flags: &Migrate) -> Result<String, CommandError> {
+pub(super) async fn migrate(flags: &Migrate) -> Result<String> {
     let missing = "name the database with --store postgres://USER@HOST/DATABASE";
-    let address = flags.postgres.address()?.ok_or(missing)?;
+    let address = flags.postgres.address()?.ok_or(CommandError::Usage(missing))?;
     let needs_pack_index = !flags.buckets.urls()?.is_empty();
     let failed = |cause| ProcessError::Postgres { address: address.to_string(), cause };
     let mut migration = PostgresStore::migrate(&address).await.map_err(failed)?;

@@ -14,6 +14,7 @@ mod connect;
 mod cron;
 mod data;
 mod doctor;
+mod error;
 mod event;
 mod find;
 mod function;
@@ -48,10 +49,10 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 
+use self::error::{CommandError, Result};
 use self::session::Session;
 use crate::config::work::Work;
 use crate::config::{AlertsCommand, Command, CommandLine, Tool, explain, short_help};
-use crate::error::CommandError;
 use crate::run;
 
 /// The exit code of a command that has worked, and has found something stuck or has failed for some of many. An error has 1.
@@ -126,7 +127,7 @@ fn refuse(message: &str) -> ExitCode {
 }
 
 /// The whole output of a tool, and its exit code.
-fn answer(tool: &Tool) -> Result<(String, ExitCode), CommandError> {
+fn answer(tool: &Tool) -> Result<(String, ExitCode)> {
     let style = style();
     match tool {
         Tool::Init(flags) => Ok((init::init(flags)?, ExitCode::SUCCESS)),
@@ -171,7 +172,7 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode), CommandError> {
 }
 
 /// These commands print as they go.
-async fn work(asked: &Work, style: page::Style) -> Result<ExitCode, String> {
+async fn work(asked: &Work, style: page::Style) -> Result<ExitCode> {
     let session = &Session::open(asked.calling(), style).await?;
     match asked {
         Work::Status(asked) => status::status(session, asked).await,
@@ -190,8 +191,8 @@ async fn work(asked: &Work, style: page::Style) -> Result<ExitCode, String> {
     }
 }
 
-fn wait_for<T>(answer: impl Future<Output = T>) -> Result<T, CommandError> {
+fn wait_for<T>(answer: impl Future<Output = T>) -> Result<T> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| format!("the network cannot be used: {error}"))?;
+    let runtime = runtime.map_err(CommandError::Network)?;
     Ok(runtime.block_on(answer))
 }

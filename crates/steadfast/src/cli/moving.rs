@@ -11,22 +11,20 @@ use transfer::{MoveError, Place, backup, export, temporal};
 use super::bar::Bar;
 use super::connect::{connect_with_hint, failure};
 use super::json::{Json, document, object};
-use super::page::printable;
 use super::session::remark;
 use super::summary;
 use crate::config::moving::{Backup, Export, Import, Moving, Restore, StoreFlags};
 use crate::config::{FlagError, TextOrJson};
 
 /// The whole output, and the exit code.
-pub(super) async fn moving(command: &Moving) -> Result<(String, ExitCode), String> {
+pub(super) async fn moving(command: &Moving) -> Result<(String, ExitCode), MoveError> {
     let succeeded = |text| (text, ExitCode::SUCCESS);
-    let done = match command {
+    match command {
         Moving::Export(asked) => export(asked).await.map(succeeded),
         Moving::Import(asked) => import(asked).await,
         Moving::Backup(asked) => back_up(asked).map(succeeded),
         Moving::Restore(asked) => restore(asked).map(succeeded),
-    };
-    done.map_err(|error| printable(&error.to_string()))
+    }
 }
 
 fn wrong_flags(error: FlagError) -> MoveError {
@@ -118,7 +116,7 @@ async fn import_from_temporal(
 ) -> Result<(String, ExitCode), MoveError> {
     let remote = asked.remote.clone();
     let client = connect_with_hint(&remote, "--address names another").await;
-    let client = client.map_err(MoveError::Temporal)?;
+    let client = client.map_err(|error| MoveError::Temporal(error.to_string()))?;
     let source = Source::new(client, move |status| failure(&remote, status)).await?;
     let progress = |report: &Report| remark(&format!("{} ...\n", summary::totals(report)));
     let reports =

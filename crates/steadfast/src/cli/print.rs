@@ -4,14 +4,14 @@ use base::descriptors;
 use prost::Name;
 use prost_reflect::DynamicMessage;
 
+use super::error::{CommandError, Result};
 use super::page::{Style, printable};
-use crate::error::CommandError;
 
 /// A message as the HTTP API has it.
-pub(super) fn json<M: Name>(message: &M) -> Result<String, CommandError> {
+pub(super) fn json<M: Name>(message: &M) -> Result<String> {
     let name = M::full_name();
     let kind = descriptors::pool()?.get_message_by_name(&name);
-    let mut dynamic = DynamicMessage::new(kind.ok_or_else(|| format!("{name} is not defined"))?);
+    let mut dynamic = DynamicMessage::new(kind.ok_or(CommandError::Undefined(name))?);
     dynamic.transcode_from(message)?;
     let text = serde_json::to_string_pretty(&dynamic)?;
     Ok(text + "\n")

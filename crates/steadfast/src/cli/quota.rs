@@ -6,15 +6,15 @@ use proto::steadfast::api::v1::{
 };
 
 use super::connect::Server;
+use super::error::Result;
 use super::page::Style;
 use super::print::{json, table};
 use crate::config::TextOrJson;
 use crate::config::quota_command::{QuotaArguments, QuotaCommand, Whose};
-use crate::error::CommandError;
 
 const NONE: &str = "No quota applies. steadfast quota set makes one.\n";
 
-pub(super) async fn quota(asked: &QuotaArguments, style: Style) -> Result<String, CommandError> {
+pub(super) async fn quota(asked: &QuotaArguments, style: Style) -> Result<String> {
     let server = Server::connect(&asked.remote).await?;
     let quotas = match &asked.command {
         QuotaCommand::List { namespace } => {
@@ -51,13 +51,13 @@ pub(super) async fn quota(asked: &QuotaArguments, style: Style) -> Result<String
     }
 }
 
-async fn list(server: &Server<'_>, namespace: Option<&str>) -> Result<Vec<QuotaStatus>, String> {
+async fn list(server: &Server<'_>, namespace: Option<&str>) -> Result<Vec<QuotaStatus>> {
     let namespace = namespace.filter(|name| *name != ALL).unwrap_or_default().to_owned();
     Ok(server.call(ListQuotasRequest { namespace }).await?.quotas)
 }
 
 /// The quota that applies now: its own, or else the default.
-async fn applying(server: &Server<'_>, whose: &Whose) -> Result<Option<QuotaStatus>, String> {
+async fn applying(server: &Server<'_>, whose: &Whose) -> Result<Option<QuotaStatus>> {
     let all = list(server, whose.namespace.as_deref()).await?;
     let found = match (&whose.namespace, &whose.principal) {
         (Some(name), _) => all.iter().find(|status| status.namespace == *name),
@@ -69,11 +69,7 @@ async fn applying(server: &Server<'_>, whose: &Whose) -> Result<Option<QuotaStat
 }
 
 /// Returns the quota that applies afterwards, if one does.
-async fn set(
-    server: &Server<'_>,
-    whose: &Whose,
-    quota: Option<Quota>,
-) -> Result<Vec<QuotaStatus>, String> {
+async fn set(server: &Server<'_>, whose: &Whose, quota: Option<Quota>) -> Result<Vec<QuotaStatus>> {
     let namespace = whose.namespace.clone().unwrap_or_default();
     let principal = whose.principal.clone().unwrap_or_default();
     server.call(SetQuotaRequest { namespace, principal, quota }).await?;

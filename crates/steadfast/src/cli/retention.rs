@@ -10,6 +10,7 @@ use proto::temporal::api::namespace::v1::NamespaceConfig;
 use proto::temporal::api::workflowservice::v1::{DescribeNamespaceRequest, UpdateNamespaceRequest};
 use text::duration::precise;
 
+use super::error::{CommandError, Result, user_error};
 use super::json::object;
 use super::many::ask;
 use super::page::printable;
@@ -17,10 +18,7 @@ use super::session::Session;
 use super::words::{counted, of_wire, rfc_3339};
 use crate::config::retention_command::RetentionCommand;
 
-pub(super) async fn retention(
-    session: &Session<'_>,
-    command: &RetentionCommand,
-) -> Result<(), String> {
+pub(super) async fn retention(session: &Session<'_>, command: &RetentionCommand) -> Result<()> {
     let ending = |audit_log, apply| {
         let namespace = if audit_log { String::new() } else { session.namespace.clone() };
         EndGracePeriodRequest { namespace, audit_log, apply }
@@ -49,24 +47,21 @@ pub(super) async fn retention(
     }
 }
 
-async fn wanted(session: &Session<'_>) -> Result<Duration, String> {
+async fn wanted(session: &Session<'_>) -> Result<Duration> {
     let request =
         DescribeNamespaceRequest { namespace: session.namespace.clone(), ..Default::default() };
     let config = session.call(request).await?.config.unwrap_or_default();
     Ok(duration(config.workflow_execution_retention_ttl.as_ref()))
 }
 
-async fn report(
-    session: &Session<'_>,
-    retention: Duration,
-) -> Result<DescribeStorageResponse, String> {
+async fn report(session: &Session<'_>, retention: Duration) -> Result<DescribeStorageResponse> {
     let (namespace, retention) = (session.namespace.clone(), Some(wire(retention)));
     let request =
         DescribeStorageRequest { namespace, retention, accept_old: true, ..Default::default() };
     session.call(request).await
 }
 
-async fn ask_to_delete(session: &Session<'_>, retention: Duration) -> Result<(), String> {
+async fn ask_to_delete(session: &Session<'_>, retention: Duration) -> Result<()> {
     let runs = counted(report(session, retention).await?.expired_runs, "closed run");
     let (namespace, retention) = (printable(&session.namespace), precise(retention));
     ask(&format!(
@@ -74,7 +69,7 @@ async fn ask_to_delete(session: &Session<'_>, retention: Duration) -> Result<(),
     ))
 }
 
-async fn set(session: &Session<'_>, retention: Duration) -> Result<(), String> {
+async fn set(session: &Session<'_>, retention: Duration) -> Result<()> {
     let config = NamespaceConfig {
         workflow_execution_retention_ttl: Some(wire(retention)),
         ..Default::default()
@@ -82,15 +77,17 @@ async fn set(session: &Session<'_>, retention: Duration) -> Result<(), String> {
     let (namespace, config) = (session.namespace.clone(), Some(config));
     match session.call(UpdateNamespaceRequest { namespace, config, ..Default::default() }).await {
         // The API has Temporal's sentence, which names no cause.
-        Err(refusal) if refusal.contains("valid retention period") => Err(format!(
-            "a retention of {} is below the server's minimum, which is 1 h by default; write a longer one, such as 30d or 3mo",
-            precise(retention)
-        )),
+        Err(CommandError::Call { text, .. }) if text.contains("valid retention period") => {
+            Err(user_error!(
+                "a retention of {} is below the server's minimum, which is 1 h by default; write a longer one, such as 30d or 3mo",
+                precise(retention)
+            ))
+        }
         answer => answer.map(drop),
     }
 }
 
-async fn show(session: &Session<'_>) -> Result<(), String> {
+async fn show(session: &Session<'_>) -> Result<()> {
     let retention = wanted(session).await?;
     let report = report(session, retention).await?;
     let waiting = report.problems.first();
@@ -113,7 +110,7 @@ async fn show(session: &Session<'_>) -> Result<(), String> {
     session.answer(&json, &String::from_iter(lines.iter().map(|line| printable(line) + "\n")))
 }
 
-async fn end(session: &Session<'_>, request: EndGracePeriodRequest) -> Result<(), String> {
+async fn end(session: &Session<'_>, request: EndGracePeriodRequest) -> Result<()> {
     let ended = session.call(request.clone()).await?;
     let retention = duration(ended.retention.as_ref());
     let whose = match request.audit_log {
@@ -123,9 +120,7 @@ async fn end(session: &Session<'_>, request: EndGracePeriodRequest) -> Result<()
     let state = format!("{whose} has a retention of {}", precise(retention));
     let sentence = match (ended.was_waiting, request.apply) {
         (false, false) => {
-            return Err(printable(&format!(
-                "there is nothing to undo: {state}, and no shorter one waits"
-            )));
+            return Err(user_error!("there is nothing to undo: {state}, and no shorter one waits"));
         }
         (false, true) => format!("No shorter retention waits: {state}."),
         (true, true) => format!("Applied: {state}, and the server deletes what is older."),

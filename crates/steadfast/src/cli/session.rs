@@ -12,6 +12,7 @@ use proto::temporal::api::errordetails::v1::NamespaceNotFoundFailure;
 use tonic::Status;
 
 use super::connect::{connect, failure};
+use super::error::{CommandError, Result, user_error};
 use super::json::{self, Json};
 use super::missing;
 use super::page::{Style, printable};
@@ -31,7 +32,7 @@ pub(super) struct Session<'a> {
 }
 
 impl<'a> Session<'a> {
-    pub(super) async fn open(calling: &'a Calling, style: Style) -> Result<Self, String> {
+    pub(super) async fn open(calling: &'a Calling, style: Style) -> Result<Self> {
         let Calling { namespace, output, remote } = calling;
         // Temporal's command line reads the same environment variables.
         let unless = |value: &str, variable: &str, default: &str| {
@@ -56,7 +57,7 @@ impl<'a> Session<'a> {
         })
     }
 
-    pub(super) async fn call<R: proto::Request>(&self, request: R) -> Result<R::Response, String> {
+    pub(super) async fn call<R: proto::Request>(&self, request: R) -> Result<R::Response> {
         client::typed::call(self, request).await
     }
 
@@ -65,20 +66,21 @@ impl<'a> Session<'a> {
     }
 
     /// Why a call has failed, in one line.
-    pub(super) async fn refusal(&self, status: &Status) -> String {
-        printable(&match client::detail::<NamespaceNotFoundFailure>(status) {
+    pub(super) async fn refusal(&self, status: &Status) -> CommandError {
+        let text = match client::detail::<NamespaceNotFoundFailure>(status) {
             Some(_) => missing::namespace(&self.client, &self.namespace).await,
             None => failure(self.remote, status),
-        })
+        };
+        CommandError::Call { code: status.code(), text }
     }
 
     /// Prints the form that the user has asked for. `text` must be printable.
-    pub(super) fn answer(&self, json: &Json, text: &str) -> Result<(), String> {
+    pub(super) fn answer(&self, json: &Json, text: &str) -> Result<()> {
         if self.is_json { print(&json::document(json)) } else { print(text) }.map(drop)
     }
 
     /// As [`Self::answer`], with one sentence that may have users' text.
-    pub(super) fn confirm(&self, json: &Json, sentence: &str) -> Result<(), String> {
+    pub(super) fn confirm(&self, json: &Json, sentence: &str) -> Result<()> {
         self.answer(json, &(printable(sentence) + "\n"))
     }
 
@@ -111,9 +113,9 @@ impl<'a> Session<'a> {
 }
 
 impl Transport for Session<'_> {
-    type Error = String;
+    type Error = CommandError;
 
-    fn send(&self, method: Method, request: Bytes) -> BoxFuture<'_, Result<Bytes, String>> {
+    fn send(&self, method: Method, request: Bytes) -> BoxFuture<'_, Result<Bytes>> {
         Box::pin(async move {
             match self.client.call_raw(method, request).await {
                 Ok(reply) => Ok(reply),
@@ -124,30 +126,31 @@ impl Transport for Session<'_> {
 }
 
 impl Caller for Session<'_> {
-    fn unreadable(&self, _: Method, cause: DecodeError) -> String {
-        printable(&failure(self.remote, &Status::internal(cause.to_string())))
+    fn unreadable(&self, _: Method, cause: DecodeError) -> CommandError {
+        let status = Status::internal(cause.to_string());
+        CommandError::Call { code: status.code(), text: failure(self.remote, &status) }
     }
 }
 
 impl JobCaller for Session<'_> {
-    type JobError = String;
+    type JobError = CommandError;
 
     fn namespace(&self) -> String {
         self.namespace.clone()
     }
 
-    fn refused(_: &str, refusal: Refusal) -> String {
-        printable(&refusal.message)
+    fn refused(_: &str, refusal: Refusal) -> CommandError {
+        user_error!("{}", refusal.message)
     }
 }
 
 /// Writes to the standard output. False if the reader has enough, as `head` does.
-pub(super) fn print(text: &str) -> Result<bool, String> {
+pub(super) fn print(text: &str) -> Result<bool> {
     let mut stdout = stdout().lock();
     match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
-        Err(error) => Err(format!("the output cannot be written: {error}")),
+        Err(error) => Err(CommandError::Output(error)),
     }
 }
 

@@ -15,6 +15,7 @@ use proto::steadfast::api::v1::{
 use text::duration::rounded;
 use ui::Runbook;
 
+use super::error::Result;
 use super::json::{Json, given, object};
 use super::page::printable;
 use super::session::Session;
@@ -42,10 +43,7 @@ struct Row {
 /// The counts of one kind of work, as JSON and in words.
 type Counts = (Json, String);
 
-pub(super) async fn status(
-    session: &Session<'_>,
-    asked: &StatusArguments,
-) -> Result<ExitCode, String> {
+pub(super) async fn status(session: &Session<'_>, asked: &StatusArguments) -> Result<ExitCode> {
     let health = health(session).await?;
     let mut rows = health.as_ref().map(problems_of_server).unwrap_or_default();
     let report = storage::read(session, health.is_some()).await;
@@ -87,7 +85,7 @@ pub(super) async fn status(
 }
 
 /// `None` if the caller may only read its namespace.
-async fn health(session: &Session<'_>) -> Result<Option<Health>, String> {
+async fn health(session: &Session<'_>) -> Result<Option<Health>> {
     if !web_ui::may_read_server(&session.client).await {
         return Ok(None);
     }
@@ -184,7 +182,7 @@ fn full_disk(server: &DescribeServerResponse) -> Option<Row> {
     })
 }
 
-async fn work(session: &Session<'_>) -> Result<([Counts; 3], Vec<Problem>), String> {
+async fn work(session: &Session<'_>) -> Result<([Counts; 3], Vec<Problem>)> {
     let request = ListProblemsRequest { namespace: session.namespace.clone(), accept_old: false };
     let found = session.call(request).await?;
     let counts = [
@@ -195,7 +193,7 @@ async fn work(session: &Session<'_>) -> Result<([Counts; 3], Vec<Problem>), Stri
     Ok((counts, found.problems))
 }
 
-async fn workflows(session: &Session<'_>, found: &ListProblemsResponse) -> Result<Counts, String> {
+async fn workflows(session: &Session<'_>, found: &ListProblemsResponse) -> Result<Counts> {
     let request = GetStatisticsRequest { namespace: session.namespace.clone(), start_time: None };
     let types = session.call(request).await?.workflow_types;
     let ended: i64 = types.iter().map(|it| it.closed_count).sum();
@@ -210,7 +208,7 @@ async fn workflows(session: &Session<'_>, found: &ListProblemsResponse) -> Resul
     ))
 }
 
-async fn jobs(session: &Session<'_>) -> Result<Counts, String> {
+async fn jobs(session: &Session<'_>) -> Result<Counts> {
     let queues = client::jobs::all_queues(session).await?;
     let mut sums = [0; 6];
     for it in queues.iter().filter_map(|queue| queue.counts) {
@@ -241,7 +239,7 @@ async fn jobs(session: &Session<'_>) -> Result<Counts, String> {
     ))
 }
 
-async fn functions(session: &Session<'_>, found: &ListProblemsResponse) -> Result<Counts, String> {
+async fn functions(session: &Session<'_>, found: &ListProblemsResponse) -> Result<Counts> {
     let all = function::all_functions(session, true).await?;
     let (running, stuck) = (found.running_function_count, found.stuck_function_count);
     let completed: i64 = all.iter().map(|it| it.completed_count).sum();

@@ -19,6 +19,7 @@ use proto::temporal::api::workflowservice::v1::{
 use tonic::{Code, Status};
 use ui::Runbook;
 
+use super::error::{CommandError, Result, user_error};
 use super::json::{Json, given, object};
 use super::page::{self, printable};
 use super::session::{Session, remark};
@@ -39,7 +40,7 @@ struct Answer {
     origin: Option<String>,
 }
 
-pub(super) async fn why(session: &Session<'_>, asked: &Why) -> Result<ExitCode, String> {
+pub(super) async fn why(session: &Session<'_>, asked: &Why) -> Result<ExitCode> {
     let (why, mut target) = explained(session, asked).await?;
     complete(&session.client, &session.namespace, &why, &mut target).await;
     let runbook = match subject(&target).0 {
@@ -53,7 +54,7 @@ pub(super) async fn why(session: &Session<'_>, asked: &Why) -> Result<ExitCode, 
     Ok(ExitCode::from(if asked.check && answer.is_stuck() { NEEDS_ATTENTION } else { 0 }))
 }
 
-async fn explained(session: &Session<'_>, asked: &Why) -> Result<(Explanation, Target), String> {
+async fn explained(session: &Session<'_>, asked: &Why) -> Result<(Explanation, Target)> {
     let id = |id: &Option<String>| id.clone().unwrap_or_default();
     let mut target = Target {
         workflow_id: id(&asked.workflow_id),
@@ -89,7 +90,7 @@ async fn explained(session: &Session<'_>, asked: &Why) -> Result<(Explanation, T
     match answer {
         Ok(why) => Ok((why, target)),
         Err(status) if is_missing(&status) && status.message().contains("not found") => {
-            Err(printable(&not_found(session, &target, is_any_kind).await))
+            Err(not_found(session, &target, is_any_kind).await)
         }
         // The server says which activity of a workflow or which job is not there.
         Err(status) => Err(session.refusal(&status).await),
@@ -100,7 +101,7 @@ async fn explained(session: &Session<'_>, asked: &Why) -> Result<(Explanation, T
 ///
 /// # Errors
 /// Several crontabs have one.
-async fn line_named(session: &Session<'_>, name: &str) -> Result<Option<Target>, String> {
+async fn line_named(session: &Session<'_>, name: &str) -> Result<Option<Target>> {
     // An older server has no such list.
     match schedule::lines_named(session, name).await.unwrap_or_default().as_slice() {
         [] => Ok(None),
@@ -110,10 +111,10 @@ async fn line_named(session: &Session<'_>, name: &str) -> Result<Option<Target>,
             }
             Ok(Some(Target { schedule_id: id.clone(), ..session.place.clone() }))
         }
-        ids => Err(printable(&format!(
+        ids => Err(user_error!(
             "several crontabs have a line {name}; did you mean {}?",
             ids.join(" or ")
-        ))),
+        )),
     }
 }
 
@@ -286,7 +287,7 @@ fn argument(payload: &Payload) -> String {
 }
 
 /// Says what is not there, and what the user may have meant.
-async fn not_found(session: &Session<'_>, target: &Target, is_any_kind: bool) -> String {
+async fn not_found(session: &Session<'_>, target: &Target, is_any_kind: bool) -> CommandError {
     let Session { client, namespace, .. } = session;
     let (what, id) = match given(&target.workflow_id) {
         Some(id) => ("workflow", id),
@@ -309,5 +310,5 @@ async fn not_found(session: &Session<'_>, target: &Target, is_any_kind: bool) ->
     let run = given(&target.run_id).map(|run| format!(" with the run {run}")).unwrap_or_default();
     let other = if is_any_kind { ", and nothing else has this id" } else { "" };
     let what = what.replace('-', " ");
-    format!("there is no {what} {id}{run} in the namespace {namespace}{other}{known}")
+    user_error!("there is no {what} {id}{run} in the namespace {namespace}{other}{known}")
 }

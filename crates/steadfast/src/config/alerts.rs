@@ -8,6 +8,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use http::uri::Authority;
 
+use super::error::ValueError;
 use super::span::parse_span;
 use super::{FlagError, secret};
 use server::alerts::{
@@ -205,10 +206,10 @@ fn parse_mailbox(text: &str) -> Result<Mailbox, &'static str> {
     mailbox.ok_or("must be an address such as ops@example.com or Ops <ops@example.com>")
 }
 
-fn parse_reason(text: &str) -> Result<String, String> {
+fn parse_reason(text: &str) -> Result<String, ValueError> {
     let all = reasons();
     let found = all.iter().find(|reason| reason.eq_ignore_ascii_case(text.trim()));
-    found.cloned().ok_or_else(|| format!("must be one of {}", all.join(", ")))
+    found.cloned().ok_or(ValueError::NoneOf(all))
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use telemetry::audit::{VARIOUS, action};
 
 use super::Remote;
+use super::error::ValueError;
 use super::span::parse_span;
 
 /// How long the audit log keeps its entries by default.
@@ -109,15 +110,15 @@ pub(crate) enum Output {
 }
 
 /// The server compares whole names. An empty list for a part of one would look like proof that nothing has happened.
-fn parse_principal(text: &str) -> Result<String, String> {
+fn parse_principal(text: &str) -> Result<String, ValueError> {
     if text.contains(':') || KINDLESS.contains(&text) {
         return Ok(text.to_owned());
     }
-    Err(format!("give the whole name with its kind, such as key:{text} or user:{text}"))
+    Err(ValueError::Principal(text.to_owned()))
 }
 
 /// Refuses a part of a name and a misspelt one, for the same reason as [`parse_principal`].
-fn parse_action(text: &str) -> Result<String, String> {
+fn parse_action(text: &str) -> Result<String, ValueError> {
     let part = text.to_lowercase();
     let actions = [
         proto::WORKFLOW_SERVICE_METHODS,
@@ -135,7 +136,7 @@ fn parse_action(text: &str) -> Result<String, String> {
     if meant.is_empty() {
         meant = vec!["TerminateWorkflowExecution", action::SIGN_IN];
     }
-    Err(format!("give the whole name of an action, such as {}", meant.join(", ")))
+    Err(ValueError::Action(meant))
 }
 
 /// Takes the times of the other commands, and also each span that a flag of the server takes.

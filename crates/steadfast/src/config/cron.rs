@@ -7,7 +7,7 @@ use crontab::{Source, parse_name};
 use jiff::Timestamp;
 
 use super::calling::{Calling, parse_time};
-use super::{LogFormat, log_level};
+use super::{FlagError, LogFormat, log_level};
 
 const HEADING: &str = "Crontab";
 
@@ -83,10 +83,11 @@ impl CronFlags {
     }
 
     /// # Errors
-    /// In words, if there are several files. The last one must not win in silence, as it does for other flags.
-    pub(crate) fn source(&self) -> Result<Option<Source>, &'static str> {
+    /// If there are several files. The last one must not win in silence, as it does for other flags.
+    pub(crate) fn source(&self) -> Result<Option<Source>, FlagError> {
         if self.cron.len() > 1 {
-            return Err("--cron takes one file; run `steadfast cron FILE` for each further one");
+            let rule = "takes one file; run `steadfast cron FILE` for each further one";
+            return Err(FlagError::form("--cron", rule));
         }
         let (has_users, name) = (self.cron_system, self.cron_name.clone());
         Ok(self.cron.first().map(|path| Source { path: path.clone(), has_users, name }))

@@ -1,16 +1,46 @@
-//! The mistakes in flags and variables that the parser lets pass. No text repeats a value that may be a secret.
+//! The mistakes in flags and variables. No text repeats a value that may be a secret.
 
 use std::fmt::Display;
 use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+use engine::search::search_attributes::SearchAttributeType;
+use proto::GRACE_PERIODS_IN_WORDS;
 use server::alerts::SetupError;
-use store::site::SiteName;
+use store::site::{GUARD_MIN, SiteName};
 
 const NEEDS_POSTGRES: &str = "sites need PostgreSQL, and a SQLite file cannot have them; name this site's database with \
     --store postgres://USER@HOST/DATABASE";
 
+/// Why the parser refuses a value. It names the flag before this text.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ValueError {
+    #[error(transparent)]
+    Mistake(#[from] text::typed::Mistake),
+    #[error("must be {0}")]
+    Form(&'static str),
+    #[error("must be one of {}", .0.join(", "))]
+    NoneOf(Vec<String>),
+    #[error("{0} is not a type; types are {all}", all = SearchAttributeType::ALL.map(SearchAttributeType::name).join(", "))]
+    NoType(String),
+    #[error("{0} is reserved by the system")]
+    Reserved(String),
+    #[error("the value is not JSON: {cause}; quote strings, as in {name}='\"1s\"'")]
+    NoJson { name: String, cause: serde_json::Error },
+    #[error("give a span from 100ms to 36500d, such as 30s, 5m, 12h or 90d")]
+    Span,
+    #[error("give a span {GRACE_PERIODS_IN_WORDS}, or default")]
+    Grace,
+    #[error("give a span of at least {GUARD_MIN:?}, such as 30s or 5m, or off")]
+    Guard,
+    #[error("give the whole name with its kind, such as key:{0} or user:{0}")]
+    Principal(String),
+    #[error("give the whole name of an action, such as {}", .0.join(", "))]
+    Action(Vec<&'static str>),
+}
+
+/// A mistake that the parser lets pass.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FlagError {
     /// The part of the server that reads the value has refused it.

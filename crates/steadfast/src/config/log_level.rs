@@ -49,7 +49,7 @@ const MOVED: &[(&str, &str)] = &[
 ];
 
 /// A level, or a filter by module such as `warn,steadfast_node::shard=debug`.
-pub(super) fn parse(text: &str) -> Result<String, String> {
+pub(super) fn parse(text: &str) -> Result<String, &'static str> {
     const LEVELS: [&str; 7] = ["trace", "debug", "info", "warn", "error", "never", "off"];
     let text = Vec::from_iter(text.split(',').map(with_own_level)).join(",");
     // The filter takes a misspelt level for the name of a module, and then nothing else is logged.
@@ -63,8 +63,12 @@ pub(super) fn parse(text: &str) -> Result<String, String> {
         _ => &text,
     };
     match filter.parse::<Targets>() {
-        Ok(_) if text.split(',').all(is_known) => Ok(Vec::from_iter(filter.split(',').map(with_present_path)).join(",")),
-        _ => Err("must be debug, info, warn, error, never, or a filter by module such as warn,steadfast_node::shard=debug".to_owned()),
+        Ok(_) if text.split(',').all(is_known) => {
+            Ok(Vec::from_iter(filter.split(',').map(with_present_path)).join(","))
+        }
+        _ => Err(
+            "must be debug, info, warn, error, never, or a filter by module such as warn,steadfast_node::shard=debug",
+        ),
     }
 }
 

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand, ValueEnum};
+use proto::GRACE_PERIODS;
 use proto::steadfast::api::v1::RecurringKind;
-use proto::{GRACE_PERIODS, GRACE_PERIODS_IN_WORDS};
 
 use super::calling::{Calling, Limit, parse_text};
+use super::error::ValueError;
 use super::span::parse_span;
 
 #[derive(Debug, Clone, Args)]
@@ -126,7 +127,7 @@ fn kinds() -> impl TypedValueParser<Value = RecurringKind> {
     names.map(|name: String| RecurringKind::named(&name).unwrap_or_default())
 }
 
-fn parse_grace(text: &str) -> Result<Grace, String> {
+fn parse_grace(text: &str) -> Result<Grace, ValueError> {
     if text == "default" {
         return Ok(Grace(None));
     }
@@ -134,6 +135,6 @@ fn parse_grace(text: &str) -> Result<Grace, String> {
     let span = parse_span(text)?;
     match GRACE_PERIODS.contains(&span) {
         true => Ok(Grace(Some(span))),
-        false => Err(format!("give a span {GRACE_PERIODS_IN_WORDS}, or default")),
+        false => Err(ValueError::Grace),
     }
 }

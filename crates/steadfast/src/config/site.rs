@@ -8,6 +8,7 @@ use clap::{Args, Subcommand};
 use store::PostgresAddress;
 use store::site::{GUARD_MIN, SiteName};
 
+use super::error::ValueError;
 use super::span::parse_span;
 use super::{FlagError, PostgresFlag, TextOrJson, postgres_address};
 
@@ -147,13 +148,12 @@ pub(crate) struct Guard {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct GuardSpan(pub Option<Duration>);
 
-fn parse_guard(text: &str) -> Result<GuardSpan, String> {
+fn parse_guard(text: &str) -> Result<GuardSpan, ValueError> {
     if text.eq_ignore_ascii_case("off") {
         return Ok(GuardSpan(None));
     }
     let span = parse_span(text).ok().filter(|span| *span >= GUARD_MIN);
-    let wrong = || format!("give a span of at least {GUARD_MIN:?}, such as 30s or 5m, or off");
-    span.map(|span| GuardSpan(Some(span))).ok_or_else(wrong)
+    span.map(|span| GuardSpan(Some(span))).ok_or(ValueError::Guard)
 }
 
 #[derive(Debug, Args)]
@@ -218,10 +218,13 @@ mod tests {
 
     #[test]
     fn a_guard_is_long_enough_or_off() {
-        assert_eq!(parse_guard("off"), Ok(GuardSpan(None)));
-        assert_eq!(parse_guard("10s"), Ok(GuardSpan(Some(GUARD_MIN))));
+        assert_eq!(parse_guard("off").unwrap(), GuardSpan(None));
+        assert_eq!(parse_guard("10s").unwrap(), GuardSpan(Some(GUARD_MIN)));
         for wrong in ["9s", "0", "on", ""] {
-            assert!(parse_guard(wrong).unwrap_err().contains("at least 10s"), "{wrong}");
+            assert!(
+                parse_guard(wrong).unwrap_err().to_string().contains("at least 10s"),
+                "{wrong}"
+            );
         }
     }
 }

@@ -4,6 +4,8 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use engine::search::search_attributes::{self, SearchAttributeType};
 
+use super::error::ValueError;
+
 pub(super) fn parse_ip(text: &str) -> Result<IpAddr, &'static str> {
     match text {
         "localhost" => Ok(Ipv4Addr::LOCALHOST.into()),
@@ -29,36 +31,28 @@ pub(super) fn parse_truth_value(text: &str) -> Result<bool, &'static str> {
     }
 }
 
-pub(super) fn parse_search_attribute(text: &str) -> Result<(String, SearchAttributeType), String> {
-    let Some((name, kind)) = text.split_once('=') else {
-        return Err("must be KEY=TYPE".to_owned());
-    };
+pub(super) fn parse_search_attribute(
+    text: &str,
+) -> Result<(String, SearchAttributeType), ValueError> {
+    const FORM: ValueError = ValueError::Form("KEY=TYPE");
+    let (name, kind) = text.split_once('=').ok_or(FORM)?;
     let found =
         SearchAttributeType::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(kind));
-    let Some(kind) = found else {
-        let known: Vec<_> = SearchAttributeType::ALL.map(SearchAttributeType::name).to_vec();
-        return Err(format!("{kind} is not a type; types are {}", known.join(", ")));
-    };
+    let kind = found.ok_or_else(|| ValueError::NoType(kind.to_owned()))?;
     if name.is_empty() {
-        return Err("must be KEY=TYPE".to_owned());
+        return Err(FORM);
     }
     if search_attributes::is_reserved(name) {
-        return Err(format!("{name} is reserved by the system"));
+        return Err(ValueError::Reserved(name.to_owned()));
     }
     Ok((name.to_owned(), kind))
 }
 
-pub(super) fn parse_setting(text: &str) -> Result<(String, serde_json::Value), String> {
-    let Some((name, value)) = text.split_once('=') else {
-        return Err("must be KEY=JSON".to_owned());
-    };
-    if name.is_empty() {
-        return Err("must be KEY=JSON".to_owned());
-    }
+pub(super) fn parse_setting(text: &str) -> Result<(String, serde_json::Value), ValueError> {
+    let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
+    let (name, value) = pair.ok_or(ValueError::Form("KEY=JSON"))?;
     match serde_json::from_str(&text::typed::json(value).unwrap_or(value.into())) {
         Ok(value) => Ok((name.to_owned(), value)),
-        Err(error) => {
-            Err(format!("the value is not JSON: {error}; quote strings, as in {name}='\"1s\"'"))
-        }
+        Err(cause) => Err(ValueError::NoJson { name: name.to_owned(), cause }),
     }
 }

@@ -13,17 +13,22 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::Status;
 
+use crate::error::ProcessError;
 use crate::output::Output;
 use crate::server::Api;
 use crate::stop;
 
-pub(super) fn alone(source: Source, server: crontab::Server, log: &Output) -> Result<(), String> {
-    let (service, control) = Service::open(source).map_err(|error| error.to_string())?;
+pub(super) fn alone(
+    source: Source,
+    server: crontab::Server,
+    log: &Output,
+) -> Result<(), ProcessError> {
+    let (service, control) = Service::open(source)?;
     let stopper = control.clone();
-    drop(stop::watch(log.clone(), async move { stopper.stop().await })?);
+    let prepare = async move { stopper.stop().await };
+    drop(stop::watch(log.clone(), prepare).map_err(ProcessError::Signals)?);
     runtime()?.block_on(async {
-        let listen =
-            |kind| signal(kind).map_err(|error| format!("signals cannot be received: {error}"));
+        let listen = |kind| signal(kind).map_err(ProcessError::Signals);
         let mut hangups = listen(SignalKind::hangup())?;
         // Scripts that were written for supercronic ask for a reload with this signal.
         let (mut reloads, reloader) = (listen(SignalKind::user_defined2())?, control.clone());
@@ -40,7 +45,7 @@ pub(super) fn alone(source: Source, server: crontab::Server, log: &Output) -> Re
             }
             control.stop().await;
         });
-        service.run(server, async {}).await.map_err(|error| error.to_string())
+        Ok(service.run(server, async {}).await?)
     })
 }
 
@@ -49,9 +54,9 @@ fn has_terminal() -> bool {
     std::io::IsTerminal::is_terminal(&std::io::stderr())
 }
 
-fn runtime() -> Result<Runtime, String> {
+fn runtime() -> Result<Runtime, ProcessError> {
     let runtime = Builder::new_current_thread().enable_all().build();
-    runtime.map_err(|error| format!("the crontab cannot start: {error}"))
+    runtime.map_err(ProcessError::CrontabRuntime)
 }
 
 /// The crontab of `--cron`. It has a thread of its own, so its commands go on while the node starts again.
@@ -64,9 +69,8 @@ pub(super) struct Embedded {
 
 impl Embedded {
     /// No command runs before the first [`Self::attach`].
-    pub(super) fn start(source: Source) -> Result<Self, String> {
-        let (service, control) =
-            Service::open(source).map_err(|error| format!("--cron: {error}"))?;
+    pub(super) fn start(source: Source) -> Result<Self, ProcessError> {
+        let (service, control) = Service::open(source).map_err(ProcessError::EmbeddedCrontab)?;
         let embedded = Self { control, node: watch::Sender::new(None) };
         let server = crontab::Server::new(Arc::new(embedded.clone()), "default");
         let (runtime, mut node) = (runtime()?, embedded.node.subscribe());
@@ -77,7 +81,7 @@ impl Embedded {
             }
         };
         let thread = std::thread::Builder::new().name("crontab".to_owned()).spawn(run);
-        thread.map_err(|error| format!("no threads can be started: {error}"))?;
+        thread.map_err(ProcessError::Threads)?;
         Ok(embedded)
     }
 

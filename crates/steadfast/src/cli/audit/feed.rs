@@ -10,6 +10,7 @@ use proto::steadfast::api::v1::ListAuditEntriesRequest;
 use ui::AuditFormat;
 
 use crate::cli::connect::Server;
+use crate::cli::error::{CommandError, Result};
 use crate::cli::words::to_wire;
 
 /// An entry appears after a later one by far less (docs/internals/telemetry.md#the-order-of-entries-in-a-cluster).
@@ -23,8 +24,8 @@ pub(super) async fn append(
     mut request: ListAuditEntriesRequest,
     since: Option<Timestamp>,
     path: &Path,
-) -> Result<(), String> {
-    let failed = |cause: io::Error| format!("{}: {cause}", path.display());
+) -> Result<()> {
+    let failed = |cause| CommandError::File { path: path.to_owned(), cause };
     let mut feed = Feed::open(path).map_err(failed)?;
     (request.start_time, request.oldest_first) = (feed.since.max(since).map(to_wire), true);
     loop {

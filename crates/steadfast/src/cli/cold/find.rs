@@ -14,6 +14,7 @@ use transfer::{Progress as _, Total};
 
 use crate::cli::NEEDS_ATTENTION;
 use crate::cli::bar::Bar;
+use crate::cli::error::{CommandError, Result, user_error};
 use crate::cli::json::{Json, document, object, raw, written};
 use crate::cli::page::{Style, printable};
 use crate::cli::session::{print, remark};
@@ -22,17 +23,16 @@ use crate::cli::table::table;
 use crate::cli::words::{rfc_3339, word};
 use crate::config::TextOrJson;
 use crate::config::cold::Find;
-use crate::error::CommandError;
 
 /// How many runs people get, unless they ask for more.
 const TEXT_LIMIT: usize = 50;
 
-pub(super) async fn find(asked: &Find, style: Style) -> Result<ExitCode, CommandError> {
+pub(super) async fn find(asked: &Find, style: Style) -> Result<ExitCode> {
     let missing = "name the bucket with --cold-store URL, or give the server's --config";
-    let reader = Reader::new(asked.buckets.open()?.ok_or(missing)?);
+    let reader = Reader::new(asked.buckets.open()?.ok_or(CommandError::Usage(missing))?);
     let search = search_of(asked);
     if asked.history && search.workflow_id.is_none() && search.run_id.is_none() {
-        return Err("--history needs a workflow id or --run-id".into());
+        return Err(user_error!("--history needs a workflow id or --run-id"));
     }
     let bar = Bar::new();
     bar.begin("Searching", Total::Unmeasured);
@@ -75,12 +75,15 @@ fn search_of(asked: &Find) -> Search {
 }
 
 /// Prints one event at a time, because a history with chunks may have gigabytes.
-async fn print_history(reader: &Reader, found: &Findings) -> Result<bool, CommandError> {
+async fn print_history(reader: &Reader, found: &Findings) -> Result<bool> {
     let is_workflow = |run: &&Found| run.entry.key.kind == Kind::Workflow.number();
     let runs = Vec::from_iter(found.runs.iter().filter(is_workflow));
-    let last = *runs.first().ok_or("the buckets have no such run of a workflow")?;
+    let last =
+        *runs.first().ok_or_else(|| user_error!("the buckets have no such run of a workflow"))?;
     if runs.iter().any(|run| run.entry.key.namespace != last.entry.key.namespace) {
-        return Err("several namespaces have this workflow; name one with --namespace".into());
+        return Err(user_error!(
+            "several namespaces have this workflow; name one with --namespace"
+        ));
     }
     if runs.len() > 1 {
         let (count, id) = (runs.len(), last.entry.key.run_id);
@@ -101,11 +104,11 @@ async fn print_history(reader: &Reader, found: &Findings) -> Result<bool, Comman
             before = ",";
         }
     }
-    Ok(print("\n  ]\n}\n")?)
+    print("\n  ]\n}\n")
 }
 
-fn damaged(error: impl std::fmt::Display) -> String {
-    format!("the history is damaged: {error}")
+fn damaged(error: impl std::fmt::Display) -> CommandError {
+    user_error!("the history is damaged: {error}")
 }
 
 fn text(runs: &[Found], style: Style) -> String {

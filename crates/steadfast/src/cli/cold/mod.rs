@@ -11,6 +11,7 @@ use proto::steadfast::api::v1::{
 
 use self::steps::{Steps, Sum};
 use super::connect::Server;
+use super::error::{Result, user_error};
 use super::json::{document, object};
 use super::many::ask;
 use super::page::{Style, printable};
@@ -18,25 +19,24 @@ use super::session::{print, remark};
 use super::words::counted;
 use crate::config::TextOrJson;
 use crate::config::cold::{Adopt, Check, ColdCommand, Purge, Recall};
-use crate::error::CommandError;
 
 const RUNBOOK: &str = "`steadfast runbook cold-store` says what to do.";
 const BY_NAME: &str =
     " For a deleted namespace of that name, give the id that `steadfast cold find -o json` shows.";
 
-pub(super) async fn cold(command: &ColdCommand, style: Style) -> Result<ExitCode, CommandError> {
+pub(super) async fn cold(command: &ColdCommand, style: Style) -> Result<ExitCode> {
     match command {
         ColdCommand::Check(asked) => check(asked).await,
         ColdCommand::Recall(asked) => recall(asked).await,
         ColdCommand::Purge(asked) => purge(asked).await,
         ColdCommand::Adopt(asked) => adopt(asked).await,
         ColdCommand::Find(asked) => {
-            find::find(asked, style).await.map_err(|why| printable(&why.to_string()).into())
+            find::find(asked, style).await.map_err(|why| user_error!("{why}"))
         }
     }
 }
 
-async fn check(Check { repair, asking }: &Check) -> Result<ExitCode, CommandError> {
+async fn check(Check { repair, asking }: &Check) -> Result<ExitCode> {
     let steps = Steps::connect(asking).await?;
     let request = |next_page_token| CheckColdStoreRequest { repair: *repair, next_page_token };
     let sum = steps.take("Checking packs", request, |answer| answer.step).await?;
@@ -54,7 +54,7 @@ async fn check(Check { repair, asking }: &Check) -> Result<ExitCode, CommandErro
     steps.report(&sum, &object! { "repair": repair }, &text, sum.faults() > 0)
 }
 
-async fn recall(Recall { stop, asking }: &Recall) -> Result<ExitCode, CommandError> {
+async fn recall(Recall { stop, asking }: &Recall) -> Result<ExitCode> {
     let steps = Steps::connect(asking).await?;
     let steps = match stop {
         true => steps,
@@ -76,7 +76,7 @@ async fn recall(Recall { stop, asking }: &Recall) -> Result<ExitCode, CommandErr
     steps.report(&sum, &object! { "state": state }, &text, sum.faults() > 0)
 }
 
-async fn purge(asked: &Purge) -> Result<ExitCode, CommandError> {
+async fn purge(asked: &Purge) -> Result<ExitCode> {
     let steps = Steps::connect(&asked.asking).await?;
     let usual = || std::env::var("TEMPORAL_NAMESPACE").ok().filter(|name| !name.is_empty());
     let namespace = match asked.workflow_id {
@@ -150,7 +150,7 @@ fn scope(what: &PurgeColdRunsRequest) -> String {
     }
 }
 
-async fn adopt(Adopt { dry_run, yes, asking }: &Adopt) -> Result<ExitCode, CommandError> {
+async fn adopt(Adopt { dry_run, yes, asking }: &Adopt) -> Result<ExitCode> {
     let server = Server::connect(&asking.remote).await?;
     let doubts = server.call_long(AdoptColdStoreRequest { dry_run: true }).await?.doubts;
     let mut lines = String::from_iter(doubts.iter().map(|doubt| printable(doubt) + ".\n"));

@@ -8,12 +8,12 @@ use proto::steadfast::api::v1::{ColdFinding, ColdStep};
 use crate::cli::NEEDS_ATTENTION;
 use crate::cli::bar::Bar;
 use crate::cli::connect::Server;
+use crate::cli::error::Result;
 use crate::cli::json::{Json, document, extended, object};
 use crate::cli::page::printable;
 use crate::cli::session::{print, remark};
 use crate::config::TextOrJson;
 use crate::config::cold::Asking;
-use crate::error::CommandError;
 
 pub(super) struct Steps<'a> {
     server: Server<'a>,
@@ -52,7 +52,7 @@ impl Sum {
 }
 
 impl<'a> Steps<'a> {
-    pub(super) async fn connect(asking: &'a Asking) -> Result<Self, String> {
+    pub(super) async fn connect(asking: &'a Asking) -> Result<Self> {
         let is_json = asking.output == TextOrJson::Json;
         Ok(Self { server: Server::connect(&asking.remote).await?, is_json, if_long: "" })
     }
@@ -70,7 +70,7 @@ impl<'a> Steps<'a> {
         doing: &str,
         request: impl Fn(Bytes) -> R,
         step_of: impl Fn(R::Response) -> Option<ColdStep>,
-    ) -> Result<Sum, String> {
+    ) -> Result<Sum> {
         let (bar, mut sum) = (Bar::new(), Sum::default());
         let (mut token, mut total) = (Bytes::new(), None);
         loop {
@@ -100,7 +100,7 @@ impl<'a> Steps<'a> {
         more: &Json,
         text: &str,
         needs_attention: bool,
-    ) -> Result<ExitCode, CommandError> {
+    ) -> Result<ExitCode> {
         if self.is_json {
             let one = |it: &ColdFinding| {
                 object! { "kind": it.kind, "text": it.text, "isFault": it.is_fault }

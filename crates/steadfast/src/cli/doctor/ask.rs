@@ -39,7 +39,7 @@ async fn describe(address: SocketAddr, mut security: Security) -> Answers {
     let remote = Remote { address: address.to_string(), security };
     let client = match connect(&remote).await {
         Ok(client) => client,
-        Err(why) if has_tls => return Answers::Refuses(why),
+        Err(why) if has_tls => return Answers::Refuses(why.to_string()),
         Err(_) => return Answers::Nobody,
     };
     let status = match client.call(DescribeServerRequest {}).await {

@@ -3,6 +3,7 @@
 use proto::steadfast::api::v1::{Cancellation, CreateCancellationRequest};
 
 use super::functions;
+use crate::cli::error::Result;
 use crate::cli::many::ask;
 use crate::cli::page::printable;
 use crate::cli::session::{Session, remark};
@@ -11,7 +12,7 @@ use crate::config::calling::Filter;
 use crate::config::function_command::ChosenRuns;
 
 /// Cancels the backlog of the chosen function, or of all, or says why it stays.
-pub(super) async fn cancel(session: &Session<'_>, chosen: &ChosenRuns) -> Result<(), String> {
+pub(super) async fn cancel(session: &Session<'_>, chosen: &ChosenRuns) -> Result<()> {
     let only = match chosen.ids.first() {
         Some(typed) => Some(functions::id_of(session, typed).await?),
         None => None,

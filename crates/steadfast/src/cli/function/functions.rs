@@ -2,10 +2,10 @@
 
 use proto::steadfast::api::v1::{Function, ListFunctionRunsRequest, ListFunctionsRequest};
 
+use crate::cli::error::{Result, user_error};
 use crate::cli::json::{Json, object};
 use crate::cli::listing::Item;
 use crate::cli::missing::did_you_mean;
-use crate::cli::page::printable;
 use crate::cli::session::Session;
 use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::table::fields;
@@ -14,17 +14,13 @@ use crate::cli::words::{counted, number, of_wire, rfc_3339, unless_zero};
 pub(in crate::cli) async fn all(
     session: &Session<'_>,
     includes_counts: bool,
-) -> Result<Vec<Function>, String> {
+) -> Result<Vec<Function>> {
     let request = ListFunctionsRequest { namespace: session.namespace.clone(), includes_counts };
     Ok(session.call(request).await?.functions)
 }
 
 /// The function with this id. In its place, people may type the id in the code or the name, if only one function has it.
-fn meant<'f>(
-    session: &Session<'_>,
-    all: &'f [Function],
-    typed: &str,
-) -> Result<&'f Function, String> {
+fn meant<'f>(session: &Session<'_>, all: &'f [Function], typed: &str) -> Result<&'f Function> {
     let is_meant = |it: &&Function| {
         let names =
             [it.id.clone(), it.name.clone(), it.id.replacen(&format!("{}-", it.app), "", 1)];
@@ -41,15 +37,13 @@ fn meant<'f>(
             };
             let hint = hint.unwrap_or_else(|| "steadfast function list lists all".to_owned());
             let namespace = &session.namespace;
-            Err(printable(&format!(
-                "there is no function {typed} in the namespace {namespace}; {hint}"
-            )))
+            Err(user_error!("there is no function {typed} in the namespace {namespace}; {hint}"))
         }
     }
 }
 
 /// As [`meant`]. A function that no app has may still have runs: one that was removed, or a durable endpoint.
-pub(super) async fn id_of(session: &Session<'_>, typed: &str) -> Result<String, String> {
+pub(super) async fn id_of(session: &Session<'_>, typed: &str) -> Result<String> {
     let all = all(session, false).await?;
     if all.iter().all(|function| function.id != typed) && !typed.is_empty() {
         let (namespace, function_id) = (session.namespace.clone(), typed.to_owned());
@@ -62,7 +56,7 @@ pub(super) async fn id_of(session: &Session<'_>, typed: &str) -> Result<String, 
     meant(session, &all, typed).map(|function| function.id.clone())
 }
 
-pub(super) async fn show(session: &Session<'_>, typed: &str) -> Result<(), String> {
+pub(super) async fn show(session: &Session<'_>, typed: &str) -> Result<()> {
     let functions = all(session, true).await?;
     let it = meant(session, &functions, typed)?;
     let counts =

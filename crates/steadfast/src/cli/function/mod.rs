@@ -17,6 +17,7 @@ use proto::steadfast::api::v1::{
 
 pub(super) use self::functions::all as all_functions;
 pub(super) use self::runs::status_word;
+use super::error::{Result, user_error};
 use super::json::object;
 use super::listing::Listing;
 use super::many::{self, Report, work_filter};
@@ -24,10 +25,7 @@ use super::session::Session;
 use crate::config::calling::Filter;
 use crate::config::function_command::{ChosenRuns, Ended, FunctionCommand};
 
-pub(super) async fn function(
-    session: &Session<'_>,
-    asked: &FunctionCommand,
-) -> Result<ExitCode, String> {
+pub(super) async fn function(session: &Session<'_>, asked: &FunctionCommand) -> Result<ExitCode> {
     match asked {
         FunctionCommand::List => {
             let none = "No app has registered a function. steadfast dev --app-url URL asks one.";
@@ -52,7 +50,7 @@ fn is_run(id: &str) -> bool {
     id_bits(id).is_some()
 }
 
-async fn pause(session: &Session<'_>, typed: &str, reason: &Option<String>) -> Result<(), String> {
+async fn pause(session: &Session<'_>, typed: &str, reason: &Option<String>) -> Result<()> {
     let id = functions::id_of(session, typed).await?;
     let (namespace, reason) = (session.namespace.clone(), reason.clone().unwrap_or_default());
     session.call(PauseFunctionRequest { namespace, function_id: id.clone(), reason }).await?;
@@ -60,14 +58,14 @@ async fn pause(session: &Session<'_>, typed: &str, reason: &Option<String>) -> R
     session.confirm(&object! { "id": id, "isPaused": true }, &sentence)
 }
 
-async fn resume(session: &Session<'_>, typed: &str) -> Result<(), String> {
+async fn resume(session: &Session<'_>, typed: &str) -> Result<()> {
     let (namespace, id) = (session.namespace.clone(), functions::id_of(session, typed).await?);
     session.call(ResumeFunctionRequest { namespace, function_id: id.clone() }).await?;
     session
         .confirm(&object! { "id": id, "isPaused": false }, &format!("Resumed the function {id}."))
 }
 
-async fn rerun(session: &Session<'_>, run: &str, from_step: &Option<String>) -> Result<(), String> {
+async fn rerun(session: &Session<'_>, run: &str, from_step: &Option<String>) -> Result<()> {
     let request = RerunFunctionRequest {
         namespace: session.namespace.clone(),
         function_run_id: run.to_owned(),
@@ -79,11 +77,7 @@ async fn rerun(session: &Session<'_>, run: &str, from_step: &Option<String>) -> 
     session.confirm(&object! { "id": id, "rerunOf": run }, &format!("Started the run {id}."))
 }
 
-async fn cancel(
-    session: &Session<'_>,
-    chosen: &ChosenRuns,
-    only_stuck: bool,
-) -> Result<ExitCode, String> {
+async fn cancel(session: &Session<'_>, chosen: &ChosenRuns, only_stuck: bool) -> Result<ExitCode> {
     let are_named = !chosen.ids.is_empty() && chosen.ids.iter().all(|id| is_run(id));
     if !are_named || only_stuck || chosen.filter != Filter::default() || chosen.many.dry_run {
         let action = BulkAction { verb: Verb::Cancel.into(), only_stuck, ..Default::default() };
@@ -112,7 +106,7 @@ async fn replay(
     status: Option<Ended>,
     from_step: &Option<String>,
     force: bool,
-) -> Result<ExitCode, String> {
+) -> Result<ExitCode> {
     let status = match status {
         None => FunctionRunStatus::Unspecified,
         Some(Ended::Completed) => FunctionRunStatus::Completed,
@@ -133,7 +127,7 @@ async fn act(
     session: &Session<'_>,
     chosen: &ChosenRuns,
     mut action: BulkAction,
-) -> Result<ExitCode, String> {
+) -> Result<ExitCode> {
     action.filter = Some(work_filter(&chosen.filter));
     let scope = match chosen.ids.as_slice() {
         [] => "of all functions".to_owned(),
@@ -145,7 +139,7 @@ async fn act(
             action.function_id = functions::id_of(session, typed).await?;
             format!("of the function {}", action.function_id)
         }
-        _ => return Err("name one function, or only runs".to_owned()),
+        _ => return Err(user_error!("name one function, or only runs")),
     };
     many::act(session, action, &chosen.many, &scope).await
 }

@@ -7,6 +7,7 @@ use proto::steadfast::api::v1::{
 use serde_json::Value;
 
 use super::functions::id_of;
+use crate::cli::error::Result;
 use crate::cli::json::{self, Json, given, object};
 use crate::cli::listing::{Item, Listing};
 use crate::cli::many::work_filter;
@@ -22,7 +23,7 @@ pub(in crate::cli) fn status_word(status: FunctionRunStatus) -> String {
     word(status.as_str_name(), "FUNCTION_RUN_STATUS_")
 }
 
-pub(super) async fn list(session: &Session<'_>, asked: &ListRuns) -> Result<(), String> {
+pub(super) async fn list(session: &Session<'_>, asked: &ListRuns) -> Result<()> {
     let status = match asked.status {
         None => FunctionRunStatus::Unspecified,
         Some(Status::Running | Status::Stuck) => FunctionRunStatus::Running,
@@ -97,7 +98,7 @@ impl Item for FunctionRun {
     }
 }
 
-pub(super) async fn show(session: &Session<'_>, id: &str) -> Result<(), String> {
+pub(super) async fn show(session: &Session<'_>, id: &str) -> Result<()> {
     let (namespace, function_run_id) = (session.namespace.clone(), id.to_owned());
     let described = session.call(DescribeFunctionRunRequest { namespace, function_run_id }).await?;
     let run = described.run.unwrap_or_default();

@@ -3,8 +3,8 @@
 use client::jobs::all_queues;
 use proto::steadfast::jobs::v1::{JobState, ListLogs, Logs, Queue};
 
+use crate::cli::error::{Result, user_error};
 use crate::cli::missing::did_you_mean;
-use crate::cli::page::printable;
 use crate::cli::session::Session;
 use crate::config::job_command::State;
 
@@ -16,7 +16,7 @@ pub(in crate::cli) async fn state_of_job(
     session: &Session<'_>,
     queue: &str,
     id: &str,
-) -> Result<Option<JobState>, String> {
+) -> Result<Option<JobState>> {
     Ok(session.job_queue(queue).job(id, true).await?.map(|job| job.state()))
 }
 
@@ -25,12 +25,12 @@ pub(in crate::cli) async fn log_page(
     queue: &str,
     id: &str,
     from: u64,
-) -> Result<Logs, String> {
+) -> Result<Logs> {
     session.job_queue(queue).logs(ListLogs::starting_at(id, from)).await
 }
 
 /// The server takes a queue that does not exist for an empty one. A mistyped name must not look like "nothing matches".
-pub(super) async fn existing(session: &Session<'_>, name: &str) -> Result<Queue, String> {
+pub(super) async fn existing(session: &Session<'_>, name: &str) -> Result<Queue> {
     let queue = session.job_queue(name).describe().await?;
     if queue.exists {
         return Ok(Queue { name: name.to_owned(), ..queue });
@@ -39,13 +39,10 @@ pub(super) async fn existing(session: &Session<'_>, name: &str) -> Result<Queue,
     let meant = did_you_mean(name, all.iter().map(|queue| queue.name.as_str()));
     let hint = meant.unwrap_or_else(|| "steadfast job queues lists all".to_owned());
     let namespace = &session.namespace;
-    Err(printable(&format!("there is no job queue {name} in the namespace {namespace}; {hint}")))
+    Err(user_error!("there is no job queue {name} in the namespace {namespace}; {hint}"))
 }
 
-pub(super) async fn one_or_all(
-    session: &Session<'_>,
-    name: Option<&str>,
-) -> Result<Vec<Queue>, String> {
+pub(super) async fn one_or_all(session: &Session<'_>, name: Option<&str>) -> Result<Vec<Queue>> {
     match name {
         Some(name) => Ok(vec![existing(session, name).await?]),
         None => all_queues(session).await,

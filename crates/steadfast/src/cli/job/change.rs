@@ -11,14 +11,14 @@ use proto::steadfast::jobs::v1::{Backoff, JobId, Json, NewJob, Nothing, Remove, 
 
 use super::calls::{existing, states_of};
 use crate::cli::data::Given;
+use crate::cli::error::{Result, user_error};
 use crate::cli::json::object;
 use crate::cli::many::{self, Report, work_filter};
-use crate::cli::page::printable;
 use crate::cli::session::Session;
 use crate::config::calling::Filter;
 use crate::config::job_command::{AddJob, ChosenJobs, MatchingJobs, State};
 
-pub(super) async fn add(session: &Session<'_>, asked: &AddJob) -> Result<(), String> {
+pub(super) async fn add(session: &Session<'_>, asked: &AddJob) -> Result<()> {
     let (queue, data) = (&asked.queue, Given::read(&asked.data)?);
     let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
     let backoff = |span| Backoff { delay_ms: millis(span), exponential: true, jitter: 0.0 };
@@ -40,7 +40,7 @@ pub(super) async fn add(session: &Session<'_>, asked: &AddJob) -> Result<(), Str
     };
     let added = session.job_queue(queue).change(Kind::Add(job)).await?;
     let outcome::Kind::Added(JobId { id }) = added else {
-        return Err("the server has not said which id the job has".to_owned());
+        return Err(user_error!("the server has not said which id the job has"));
     };
     let sentence = match (existed, data) {
         (true, _) => format!("The queue {queue} has a job {id} already, so nothing was added."),
@@ -54,9 +54,9 @@ pub(super) async fn chosen(
     session: &Session<'_>,
     verb: Verb,
     ChosenJobs { jobs, ids, states }: &ChosenJobs,
-) -> Result<ExitCode, String> {
+) -> Result<ExitCode> {
     if verb == Verb::Remove && ids.is_empty() && states.is_empty() {
-        return Err("name the jobs, or their states, such as --state failed".to_owned());
+        return Err(user_error!("name the jobs, or their states, such as --state failed"));
     }
     // Only an action on many can filter, be tried, and record a reason.
     let is_filtered = !states.is_empty() || jobs.filter != Filter::default();
@@ -81,10 +81,10 @@ pub(super) async fn chosen(
 }
 
 /// The removal of a job that does not exist is not refused, but changes nothing.
-fn found(id: &str, outcome: outcome::Kind) -> Result<(), String> {
+fn found(id: &str, outcome: outcome::Kind) -> Result<()> {
     match outcome {
         outcome::Kind::Changed(changed) if changed.count == 0 && changed.flow.is_none() => {
-            Err(printable(&format!("the queue has no job {id}")))
+            Err(user_error!("the queue has no job {id}"))
         }
         _ => Ok(()),
     }
@@ -96,7 +96,7 @@ pub(super) async fn matching(
     MatchingJobs { queue, filter, many }: &MatchingJobs,
     states: &[State],
     ids: &[String],
-) -> Result<ExitCode, String> {
+) -> Result<ExitCode> {
     existing(session, queue).await?;
     let action = BulkAction {
         verb: verb.into(),
@@ -109,7 +109,7 @@ pub(super) async fn matching(
     many::act(session, action, many, &format!("of the queue {queue}")).await
 }
 
-pub(super) async fn terminate(session: &Session<'_>, queue: &str, id: &str) -> Result<(), String> {
+pub(super) async fn terminate(session: &Session<'_>, queue: &str, id: &str) -> Result<()> {
     existing(session, queue).await?;
     let operation = Kind::Terminate(JobId { id: id.to_owned() });
     session.job_queue(queue).change(operation).await?;
@@ -117,11 +117,7 @@ pub(super) async fn terminate(session: &Session<'_>, queue: &str, id: &str) -> R
     session.confirm(&object! { "queue": queue, "id": id }, &sentence)
 }
 
-pub(super) async fn set_paused(
-    session: &Session<'_>,
-    queue: &str,
-    is_paused: bool,
-) -> Result<(), String> {
+pub(super) async fn set_paused(session: &Session<'_>, queue: &str, is_paused: bool) -> Result<()> {
     existing(session, queue).await?;
     let (operation, done) = match is_paused {
         true => (Kind::Pause(Nothing {}), "Paused"),

@@ -6,9 +6,9 @@ use proto::steadfast::api::v1::SearchProgress;
 use proto::steadfast::jobs::v1::{self as api, Job, JobState, Search};
 
 use super::calls::{InQueue, existing, log_page, one_or_all, states_of};
+use crate::cli::error::{Result, user_error};
 use crate::cli::json::{self, Json, object};
 use crate::cli::listing::{Item, Listing};
-use crate::cli::page::printable;
 use crate::cli::session::Session;
 use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::table::fields;
@@ -17,7 +17,7 @@ use crate::config::job_command::ListJobs;
 
 const PAGE_MAX: usize = 1000;
 
-pub(super) async fn list(session: &Session<'_>, asked: &ListJobs) -> Result<(), String> {
+pub(super) async fn list(session: &Session<'_>, asked: &ListJobs) -> Result<()> {
     let queues = one_or_all(session, asked.queue.as_deref()).await?;
     let mut states = states_of(&asked.states);
     if states.is_empty() {
@@ -59,7 +59,7 @@ async fn gather(
     mut search: Search,
     listing: &mut Listing<'_>,
     newest: &mut Vec<InQueue<Job>>,
-) -> Result<bool, String> {
+) -> Result<bool> {
     let (mut found, mut examined) = (0, 0);
     while found < listing.wanted() {
         search.limit = (listing.wanted() - found).min(PAGE_MAX) as u32;
@@ -134,12 +134,12 @@ impl Item for InQueue<Job> {
     }
 }
 
-pub(super) async fn show(session: &Session<'_>, queue: &str, id: &str) -> Result<(), String> {
+pub(super) async fn show(session: &Session<'_>, queue: &str, id: &str) -> Result<()> {
     let Some(job) = session.job_queue(queue).job(id, false).await? else {
         existing(session, queue).await?;
         let hint = session.command("find", &[id], &[]).map(|find| format!("; try {find}"));
         let hint = hint.unwrap_or_default();
-        return Err(printable(&format!("the job queue {queue} has no job {id}{hint}")));
+        return Err(user_error!("the job queue {queue} has no job {id}{hint}"));
     };
     let log = log(session, queue, id).await?;
     let text = text(session, queue, &job, &log);
@@ -147,7 +147,7 @@ pub(super) async fn show(session: &Session<'_>, queue: &str, id: &str) -> Result
     session.answer(&json::extended(&job, &object! { "log": log }), &text)
 }
 
-async fn log(session: &Session<'_>, queue: &str, id: &str) -> Result<Vec<String>, String> {
+async fn log(session: &Session<'_>, queue: &str, id: &str) -> Result<Vec<String>> {
     let (mut lines, mut from) = (Vec::new(), 0);
     loop {
         let page = log_page(session, queue, id, from).await?;

@@ -12,10 +12,11 @@ use std::process::ExitCode;
 use proto::steadfast::api::v1::bulk_action::Verb;
 
 pub(super) use self::calls::{log_page, state_of_job};
+use super::error::Result;
 use super::session::Session;
 use crate::config::job_command::{JobCommand, State};
 
-pub(super) async fn job(session: &Session<'_>, asked: &JobCommand) -> Result<ExitCode, String> {
+pub(super) async fn job(session: &Session<'_>, asked: &JobCommand) -> Result<ExitCode> {
     match asked {
         JobCommand::Queues => queues::queues(session).await?,
         JobCommand::List(list) => jobs::list(session, list).await?,

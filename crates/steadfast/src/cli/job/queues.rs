@@ -10,6 +10,7 @@ use text::duration::precise;
 
 use super::calls::{InQueue, existing, one_or_all};
 use super::jobs::value;
+use crate::cli::error::Result;
 use crate::cli::json::{Json, object};
 use crate::cli::listing::{Item, Listing};
 use crate::cli::session::Session;
@@ -17,7 +18,7 @@ use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::words::{number, of_millis, rfc_3339, unless_zero};
 use crate::config::calling::Limit;
 
-pub(super) async fn queues(session: &Session<'_>) -> Result<(), String> {
+pub(super) async fn queues(session: &Session<'_>) -> Result<()> {
     let none = "There is no job queue. steadfast job add QUEUE NAME adds a first job.";
     Listing::of(session, &all_queues(session).await?, none)
 }
@@ -80,7 +81,7 @@ fn note(is_paused: bool, is_at_limit: bool, limits: Limits) -> String {
     Vec::from_iter(parts.into_iter().flatten()).join(", ")
 }
 
-pub(super) async fn groups(session: &Session<'_>, queue: &str) -> Result<(), String> {
+pub(super) async fn groups(session: &Session<'_>, queue: &str) -> Result<()> {
     let usual = existing(session, queue).await?.settings.and_then(|it| it.group_limits);
     let usual = usual.unwrap_or_default();
     let (mut listing, mut cursor) = (Listing::new(session, Limit { limit: Some(0) }), None);
@@ -125,7 +126,7 @@ fn is_at_limit(group: &Group) -> bool {
         || concurrency.is_some_and(|max| group.active >= max)
 }
 
-pub(super) async fn schedulers(session: &Session<'_>, queue: Option<&str>) -> Result<(), String> {
+pub(super) async fn schedulers(session: &Session<'_>, queue: Option<&str>) -> Result<()> {
     let mut all = Vec::new();
     for queue in one_or_all(session, queue).await?.iter().filter(|queue| queue.schedulers > 0) {
         let mut cursor = None;
@@ -170,7 +171,7 @@ impl Item for InQueue<Scheduler> {
     }
 }
 
-pub(super) async fn workers(session: &Session<'_>, queue: Option<&str>) -> Result<(), String> {
+pub(super) async fn workers(session: &Session<'_>, queue: Option<&str>) -> Result<()> {
     let (mut all, mut waiting) = (Vec::new(), 0);
     for queue in one_or_all(session, queue).await? {
         let found = session.job_queue(&queue.name).clients().await?;

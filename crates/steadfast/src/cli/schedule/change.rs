@@ -19,6 +19,7 @@ use super::find::{describe, in_words};
 use super::runners::awaited;
 use super::show::json_with_key;
 use crate::cli::NEEDS_ATTENTION;
+use crate::cli::error::{Result, user_error};
 use crate::cli::json::{given, object};
 use crate::cli::listing::Item;
 use crate::cli::page::printable;
@@ -44,11 +45,7 @@ fn request(
     }
 }
 
-pub(super) async fn pause(
-    session: &Session<'_>,
-    key: &RecurringKey,
-    reason: String,
-) -> Result<(), String> {
+pub(super) async fn pause(session: &Session<'_>, key: &RecurringKey, reason: String) -> Result<()> {
     let pause = request(session, key, RecurringAction::Pause);
     session.call(ChangeRecurringWorkRequest { reason, ..pause }).await?;
     let mut sentence = format!("Paused {}. Open runs go on.", in_words(key));
@@ -58,7 +55,7 @@ pub(super) async fn pause(
     session.confirm(&json_with_key(key, &object! { "isPaused": true }), &sentence)
 }
 
-pub(super) async fn resume(session: &Session<'_>, key: &RecurringKey) -> Result<(), String> {
+pub(super) async fn resume(session: &Session<'_>, key: &RecurringKey) -> Result<()> {
     session.call(request(session, key, RecurringAction::Resume)).await?;
     let sentence = format!("Resumed {}.", in_words(key));
     session.confirm(&json_with_key(key, &object! { "isPaused": false }), &sentence)
@@ -68,7 +65,7 @@ pub(super) async fn run(
     session: &Session<'_>,
     key: &RecurringKey,
     waits: bool,
-) -> Result<ExitCode, String> {
+) -> Result<ExitCode> {
     let before = if waits { describe(session, key).await?.runs } else { Vec::new() };
     session.call(request(session, key, RecurringAction::Run)).await?;
     if !waits {
@@ -97,7 +94,7 @@ async fn ended_run(
     session: &Session<'_>,
     key: &RecurringKey,
     before: &[RecurringRun],
-) -> Result<RecurringRun, String> {
+) -> Result<RecurringRun> {
     let (began, mut seen, mut has_told) = (Instant::now(), Instant::now(), false);
     while seen.elapsed() < UNLISTED_MAX {
         let runs = describe(session, key).await?.runs;
@@ -124,10 +121,10 @@ async fn ended_run(
         }
         sleep(POLL_INTERVAL).await;
     }
-    Err(printable(&format!(
+    Err(user_error!(
         "the run was accepted, but it is not among the last runs of {}; steadfast schedule show lists them",
         in_words(key)
-    )))
+    ))
 }
 
 /// An open run may still get other ids.
@@ -141,7 +138,7 @@ pub(super) async fn set(
     key: &RecurringKey,
     grace: Option<Grace>,
     rule: Option<ClockRule>,
-) -> Result<(), String> {
+) -> Result<()> {
     let mut sentences = vec![format!("Changed {}.", in_words(key))];
     if let Some(rule) = rule {
         let (choice, effect) = match rule {
@@ -164,9 +161,9 @@ async fn choose_clock_changes(
     session: &Session<'_>,
     key: &RecurringKey,
     choice: ClockChanges,
-) -> Result<(), String> {
-    let refuse = |why: &str| -> Result<(), String> {
-        Err(printable(&format!("--clock-changes does not apply to {}: {why}", in_words(key))))
+) -> Result<()> {
+    let refuse = |why: &str| -> Result<()> {
+        Err(user_error!("--clock-changes does not apply to {}: {why}", in_words(key)))
     };
     match key.kind() {
         RecurringKind::Unspecified | RecurringKind::Schedule => {}

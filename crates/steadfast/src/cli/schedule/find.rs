@@ -6,8 +6,8 @@ use proto::steadfast::api::v1::{
 };
 use proto::temporal::api::workflowservice::v1::DescribeScheduleRequest;
 
+use crate::cli::error::{Result, user_error};
 use crate::cli::missing::did_you_mean;
-use crate::cli::page::printable;
 use crate::cli::session::Session;
 use crate::cli::temporal::quoted;
 use crate::config::schedule_command::Named;
@@ -16,10 +16,7 @@ pub(super) const PAGE_MAX: usize = 1000;
 /// How many choices an error names.
 const NAMED_MAX: usize = 5;
 
-pub(super) async fn describe(
-    session: &Session<'_>,
-    key: &RecurringKey,
-) -> Result<RecurringWork, String> {
+pub(super) async fn describe(session: &Session<'_>, key: &RecurringKey) -> Result<RecurringWork> {
     let (namespace, key) = (session.namespace.clone(), Some(key.clone()));
     let described = session.call(DescribeRecurringWorkRequest { namespace, key }).await?;
     Ok(described.work.unwrap_or_default())
@@ -30,13 +27,13 @@ pub(super) fn in_words(key: &RecurringKey) -> String {
     format!("the {} {}", key.kind().noun(), key.id)
 }
 
-pub(super) async fn key_of(session: &Session<'_>, named: &Named) -> Result<RecurringKey, String> {
+pub(super) async fn key_of(session: &Session<'_>, named: &Named) -> Result<RecurringKey> {
     let Named { id, kind, queue } = named;
     let keys = keys_and_notes(session, named, id).await?.into_iter().map(|(key, _)| key);
     let (mut exact, partial): (Vec<_>, Vec<_>) = keys.partition(|key| key.id == *id);
     if exact.len() > 1 {
         let choices = Vec::from_iter(exact.iter().take(NAMED_MAX).map(flag_for)).join(" or ");
-        return Err(printable(&format!("{} things have the id {id}; add {choices}", exact.len())));
+        return Err(user_error!("{} things have the id {id}; add {choices}", exact.len()));
     }
     if let Some(key) = exact.pop() {
         return Ok(key);
@@ -57,7 +54,7 @@ pub(super) async fn key_of(session: &Session<'_>, named: &Named) -> Result<Recur
         Some(queue) => format!("job scheduler {id} of the queue {queue}"),
         None => format!("{} {id}", kind.unwrap_or_default().noun()),
     };
-    Err(printable(&format!("there is no {what} in the namespace {}; {hint}", session.namespace)))
+    Err(user_error!("there is no {what} in the namespace {}; {hint}", session.namespace))
 }
 
 /// The line `CRONTAB.NAME`, if only one crontab has a line with this name.
@@ -65,17 +62,14 @@ async fn line_named(
     session: &Session<'_>,
     keys: &[RecurringKey],
     name: &str,
-) -> Result<Option<RecurringKey>, String> {
+) -> Result<Option<RecurringKey>> {
     let lines = Vec::from_iter(keys.iter().filter(|key| may_be_line(key, name)));
     let [key] = lines[..] else { return Ok(None) };
     Ok(crontab_of(session, &key.id).await?.map(|_| key.clone()))
 }
 
 /// The ids of the first lines with this name, of all crontabs.
-pub(in crate::cli) async fn lines_named(
-    session: &Session<'_>,
-    name: &str,
-) -> Result<Vec<String>, String> {
+pub(in crate::cli) async fn lines_named(session: &Session<'_>, name: &str) -> Result<Vec<String>> {
     let named = Named { id: name.to_owned(), kind: Some(RecurringKind::Schedule), queue: None };
     let mut ids = Vec::new();
     for (key, _) in keys_and_notes(session, &named, &format!(".{name}")).await? {
@@ -95,7 +89,7 @@ fn may_be_line(key: &RecurringKey, name: &str) -> bool {
 }
 
 /// The name of the crontab of which the schedule is a line.
-pub(super) async fn crontab_of(session: &Session<'_>, id: &str) -> Result<Option<String>, String> {
+pub(super) async fn crontab_of(session: &Session<'_>, id: &str) -> Result<Option<String>> {
     let (namespace, schedule_id) = (session.namespace.clone(), id.to_owned());
     Ok(session.call(DescribeScheduleRequest { namespace, schedule_id }).await?.crontab())
 }
@@ -122,7 +116,7 @@ async fn keys_and_notes(
     session: &Session<'_>,
     named: &Named,
     search: &str,
-) -> Result<Vec<(RecurringKey, String)>, String> {
+) -> Result<Vec<(RecurringKey, String)>> {
     let mut request = ListRecurringWorkRequest {
         namespace: session.namespace.clone(),
         kind: named.kind.unwrap_or_default().into(),

@@ -8,6 +8,7 @@ use text::log::{on_screen, plain};
 
 use super::POLL_INTERVAL;
 use super::find::{describe, in_words};
+use crate::cli::error::{Result, user_error};
 use crate::cli::job::{log_page, state_of_job};
 use crate::cli::json::object;
 use crate::cli::page::{is_unprintable, printable};
@@ -18,7 +19,7 @@ pub(super) async fn logs(
     key: &RecurringKey,
     run_id: Option<&str>,
     follows: bool,
-) -> Result<(), String> {
+) -> Result<()> {
     let run = chosen_run(session, key, run_id).await?;
     let (mut from, mut lines) = (0, Vec::<String>::new());
     loop {
@@ -58,30 +59,28 @@ async fn chosen_run(
     session: &Session<'_>,
     key: &RecurringKey,
     id: Option<&str>,
-) -> Result<RecurringRun, String> {
+) -> Result<RecurringRun> {
     let mut runs = describe(session, key).await?.runs.into_iter();
     let found = runs.find(|run| !run.id.is_empty() && id.is_none_or(|id| run.id == id));
     let what = in_words(key);
-    Err(printable(&match (found, id) {
+    Err(match (found, id) {
         (Some(run), _) if run.is_job() => return Ok(run),
         (Some(run), _) => {
             let why = session.command("why", &[&run.id], &[("--run-id", &run.run_id)]);
             let why = why.unwrap_or_else(|| "steadfast why".to_owned());
-            format!("the runs of {what} are no jobs, so they have no log; try {why}")
+            user_error!("the runs of {what} are no jobs, so they have no log; try {why}")
         }
         (None, Some(id)) => {
-            format!("{id} is not among the last runs of {what}; steadfast schedule show lists them")
+            user_error!(
+                "{id} is not among the last runs of {what}; steadfast schedule show lists them"
+            )
         }
-        (None, None) => format!("{what} has not run yet"),
-    }))
+        (None, None) => user_error!("{what} has not run yet"),
+    })
 }
 
 /// Whether the log may still grow. It is an error if the job is gone.
-async fn is_open(
-    session: &Session<'_>,
-    key: &RecurringKey,
-    run: &RecurringRun,
-) -> Result<bool, String> {
+async fn is_open(session: &Session<'_>, key: &RecurringKey, run: &RecurringRun) -> Result<bool> {
     let mut state = state_of_job(session, &run.job_queue, &run.id).await?;
     if state.is_none() {
         // A schedule lists a run a moment before the queue has its job.
@@ -92,6 +91,6 @@ async fn is_open(
         state = state_of_job(session, &run.job_queue, &run.id).await?;
     }
     let (queue, id) = (&run.job_queue, &run.id);
-    let gone = || printable(&format!("the queue {queue} no longer keeps the job {id} and its log"));
+    let gone = || user_error!("the queue {queue} no longer keeps the job {id} and its log");
     Ok(!matches!(state.ok_or_else(gone)?, JobState::Completed | JobState::Failed))
 }

@@ -14,16 +14,14 @@ use std::time::Duration;
 
 use self::find::key_of;
 pub(super) use self::find::lines_named;
+use super::error::Result;
 use super::session::Session;
 use crate::config::schedule_command::ScheduleCommand;
 
 /// How often a command that waits asks the server.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(super) async fn schedule(
-    session: &Session<'_>,
-    asked: &ScheduleCommand,
-) -> Result<ExitCode, String> {
+pub(super) async fn schedule(session: &Session<'_>, asked: &ScheduleCommand) -> Result<ExitCode> {
     match asked {
         ScheduleCommand::List(asked) => show::list(session, asked).await?,
         ScheduleCommand::Show { named, limit } => {

@@ -9,6 +9,7 @@ use proto::steadfast::api::v1::{
 use text::duration::{precise, rounded};
 
 use super::find::{PAGE_MAX, describe};
+use crate::cli::error::Result;
 use crate::cli::json::{Json, extended, given, object};
 use crate::cli::listing::{Item, Listing};
 use crate::cli::session::{Session, print};
@@ -22,7 +23,7 @@ const NEXT_TIMES: usize = 3;
 /// How many runs the chart of `show` has.
 const CHARTED_MAX: usize = 60;
 
-pub(super) async fn list(session: &Session<'_>, asked: &ListRecurring) -> Result<(), String> {
+pub(super) async fn list(session: &Session<'_>, asked: &ListRecurring) -> Result<()> {
     let mut listing = Listing::new(session, asked.limit);
     let mut request = ListRecurringWorkRequest {
         namespace: session.namespace.clone(),
@@ -54,11 +55,7 @@ pub(super) async fn list(session: &Session<'_>, asked: &ListRecurring) -> Result
     listing.end(has_more, if_empty)
 }
 
-pub(super) async fn show(
-    session: &Session<'_>,
-    key: &RecurringKey,
-    limit: Limit,
-) -> Result<(), String> {
+pub(super) async fn show(session: &Session<'_>, key: &RecurringKey, limit: Limit) -> Result<()> {
     let mut work = describe(session, key).await?;
     let mut runs = Listing::new(session, limit);
     if session.is_json {

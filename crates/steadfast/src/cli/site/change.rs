@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep};
 
 use super::checks::{self, sentence};
 use super::say;
+use crate::cli::error::{CommandError, Result, user_error};
 use crate::cli::page::printable;
 use crate::config::site::{Change, Guard, HandOver, Named, OTHER_SITE, TakeOver};
-use crate::error::CommandError;
 
 /// How long the standby may take to show a change.
 const REPLAY_TIME: Duration = Duration::from_secs(15);
@@ -38,22 +38,23 @@ struct Target {
 }
 
 impl Target {
-    async fn open(Change { timeout, databases }: &Change) -> Result<Self, CommandError> {
+    async fn open(Change { timeout, databases }: &Change) -> Result<Self> {
         let (own, other) = (databases.own()?, databases.sites.other()?);
         let survey = Survey::of(&own).await;
-        let before = survey.database.clone().map_err(|error| format!("--store {own}: {error}"))?;
+        let unread = |cause| CommandError::Store { address: own.to_string(), cause };
+        let before = survey.database.clone().map_err(unread)?;
         let sites = |default| Sites::new(&own, other.as_ref(), timeout.unwrap_or(default));
         Ok(Self { sites: sites(REPLAY_TIME), draining: sites(DRAIN_TIME), before, own: survey })
     }
 }
 
-async fn survey_other(change: &Change) -> Result<Option<Survey>, CommandError> {
+async fn survey_other(change: &Change) -> Result<Option<Survey>> {
     let Some(other) = change.databases.sites.other()? else { return Ok(None) };
     Ok(Some(Survey::of(&other).await))
 }
 
-fn refuse(cause: Option<String>) -> Result<(), CommandError> {
-    cause.map_or(Ok(()), |cause| Err(format!("{}; nothing was changed", printable(&cause)).into()))
+fn refuse(cause: Option<String>) -> Result<()> {
+    cause.map_or(Ok(()), |cause| Err(user_error!("{cause}; nothing was changed")))
 }
 
 fn warn(cause: Option<String>) {
@@ -62,7 +63,7 @@ fn warn(cause: Option<String>) {
     }
 }
 
-pub(super) async fn init(asked: &Named) -> Result<(), CommandError> {
+pub(super) async fn init(asked: &Named) -> Result<()> {
     let name = asked.own_name()?;
     let Target { mut sites, before, own, .. } = Target::open(&asked.change).await?;
     refuse(checks::commits(&own))?;
@@ -80,7 +81,7 @@ pub(super) async fn init(asked: &Named) -> Result<(), CommandError> {
         None => are_upgraded(members),
     };
     let entry = audit_entry(action::INIT_SITES, name.as_str(), String::new());
-    let site = sites.init(name, accept, entry).await?;
+    let site = sites.init(name, accept, entry).await.map_err(CommandError::Site)?;
     say(&match before.site {
         Some(_) => format!("The database has sites already, and {} is active.", site.active),
         None => format!(
@@ -90,15 +91,14 @@ pub(super) async fn init(asked: &Named) -> Result<(), CommandError> {
     Ok(())
 }
 
-pub(super) async fn guard(asked: &Guard) -> Result<(), CommandError> {
+pub(super) async fn guard(asked: &Guard) -> Result<()> {
     let Target { mut sites, before, own, .. } = Target::open(&asked.change).await?;
     refuse(checks::commits(&own))?;
     let active = before.site.as_ref().map_or("", |site| site.active.as_str());
     let entry = |detail: &str| audit_entry(action::SET_SITE_GUARD, active, detail.to_owned());
     let Some(span) = asked.span.0 else {
-        sites
-            .guard_off(asked.force, entry(if asked.force { "off, by force" } else { "off" }))
-            .await?;
+        let entry = entry(if asked.force { "off, by force" } else { "off" });
+        sites.guard_off(asked.force, entry).await.map_err(CommandError::Site)?;
         say("The guard is off. A take-over needs --other-site-is-stopped now.");
         if asked.force {
             say(
@@ -109,14 +109,14 @@ pub(super) async fn guard(asked: &Guard) -> Result<(), CommandError> {
     };
     let is_blind = |it: &Contact| !it.address.is_empty() && !it.settings.contains_key(OTHER_SITE);
     if let Some(blind) = running(&before.members, is_blind).filter(|_| before.site.is_some()) {
-        return Err(format!(
+        return Err(user_error!(
             "a guard would stop these nodes; restart them with --site and --other-site first: {blind}"
-        ).into());
+        ));
     }
     let other = survey_other(&asked.change).await?;
     refuse(other.as_ref().and_then(|other| checks::replay(other, checks::lag_max(span))))?;
     warn(other.as_ref().and_then(|other| checks::long_queries(other, span)));
-    sites.guard(span, entry(&precise(span))).await?;
+    sites.guard(span, entry(&precise(span))).await.map_err(CommandError::Site)?;
     let span = precise(span);
     say(&format!(
         "The guard is {span}: {active} stops when the other site has confirmed nothing for so long."
@@ -129,7 +129,7 @@ pub(super) async fn guard(asked: &Guard) -> Result<(), CommandError> {
     Ok(())
 }
 
-pub(super) async fn hand_over(HandOver { force, named }: &HandOver) -> Result<(), CommandError> {
+pub(super) async fn hand_over(HandOver { force, named }: &HandOver) -> Result<()> {
     let Target { mut sites, mut draining, before, own } = Target::open(&named.change).await?;
     let to = receiver(named.name.as_ref(), named.change.databases.sites.name.as_ref(), &before)?;
     let other = survey_other(&named.change).await?;
@@ -145,7 +145,7 @@ pub(super) async fn hand_over(HandOver { force, named }: &HandOver) -> Result<()
     }
     let from = before.site.as_ref().map_or("", |site| site.active.as_str());
     let entry = audit_entry(action::HAND_OVER_SITE, to.as_str(), format!("from {from}"));
-    if sites.hand_over(to, entry).await?.phase == Phase::Working {
+    if sites.hand_over(to, entry).await.map_err(CommandError::Site)?.phase == Phase::Working {
         say(&format!(
             "{to} is the active site, and its nodes work on this database. Do not promote the standby."
         ));
@@ -161,7 +161,7 @@ pub(super) async fn hand_over(HandOver { force, named }: &HandOver) -> Result<()
             "Check the name {to} before you promote: no node with it is seen to wait, though a pooler may hide them. If it is wrong, run this command again with the right one."
         ));
     }
-    draining.finish_hand_over().await?;
+    draining.finish_hand_over().await.map_err(CommandError::Site)?;
     say(&format!("The standby has everything, so promote now. {}", next_step(to, is_seen)));
     Ok(())
 }
@@ -174,7 +174,7 @@ fn is_giver(name: &SiteName, site: &Site) -> bool {
     }
 }
 
-fn check_receiver(name: &SiteName, site: &Survey, force: bool) -> Result<(), CommandError> {
+fn check_receiver(name: &SiteName, site: &Survey, force: bool) -> Result<()> {
     let causes =
         [checks::promotion(site), checks::starts(site, name), checks::differences(site, name)];
     for cause in causes {
@@ -205,24 +205,23 @@ fn receiver<'n>(
     named: Option<&'n SiteName>,
     own: Option<&'n SiteName>,
     database: &Database,
-) -> Result<&'n SiteName, CommandError> {
-    let unnamed = || "name the site that should work: steadfast site hand-over NAME".to_owned();
-    let to = named.or(own).ok_or_else(unnamed)?;
+) -> Result<&'n SiteName> {
+    let unnamed = "name the site that should work: steadfast site hand-over NAME";
+    let to = named.or(own).ok_or(CommandError::Usage(unnamed))?;
     let (Some(own), Some(site)) = (own, &database.site) else { return Ok(to) };
     if named.is_none() && *own == site.active && site.phase == Phase::Working {
-        return Err(format!("{own} is active already; {}", unnamed()).into());
+        return Err(user_error!("{own} is active already; {unnamed}"));
     }
     if ![Some(to), Some(&site.active), site.previous.as_ref()].contains(&Some(own)) {
         let active = &site.active;
-        return Err(format!(
+        return Err(user_error!(
             "--site {own}: the active site of this database is {active}; nothing has changed"
-        )
-        .into());
+        ));
     }
     Ok(to)
 }
 
-pub(super) async fn take_over(asked: &TakeOver) -> Result<(), CommandError> {
+pub(super) async fn take_over(asked: &TakeOver) -> Result<()> {
     let name = asked.named.own_name()?;
     let Target { mut sites, before, own, .. } = Target::open(&asked.named.change).await?;
     refuse(checks::promotion(&own).map(|cause| format!("{cause}; then promote it")))?;
@@ -232,7 +231,7 @@ pub(super) async fn take_over(asked: &TakeOver) -> Result<(), CommandError> {
         sites.plan_take_over(name, asked.other_site_is_stopped),
         working_rival(asked, name, &before)
     );
-    let Some(plan) = plan? else {
+    let Some(plan) = plan.map_err(CommandError::Site)? else {
         say(&format!("{name} is the active site already."));
         return Ok(());
     };
@@ -256,7 +255,7 @@ pub(super) async fn take_over(asked: &TakeOver) -> Result<(), CommandError> {
     };
     let entry = audit_entry(action::TAKE_OVER_SITE, name.as_str(), format!("from {from}, {how}"));
     let entry = AuditEntry { time: wall_time().after(plan.wait).0, ..entry };
-    let generation = sites.take_over(plan, entry).await?.generation;
+    let generation = sites.take_over(plan, entry).await.map_err(CommandError::Site)?.generation;
     say(&format!(
         "{name} is the active site, with generation {generation}. {}",
         next_step(name, before.waiting.contains(name))

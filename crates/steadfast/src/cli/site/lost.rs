@@ -7,15 +7,15 @@ use engine::values::time::Timestamp;
 use store::AuditEntry;
 use transfer::lost::{Lost, Report};
 
+use crate::cli::error::{CommandError, Result};
 use crate::cli::json::{Json, document, given, object, raw};
-use crate::cli::page::{Style, printable};
+use crate::cli::page::Style;
 use crate::cli::print;
 use crate::cli::session;
 use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::table::table;
 use crate::cli::words::{counted, rfc_3339};
 use crate::config::{TextOrJson, postgres_address, site};
-use crate::error::CommandError;
 
 const COLUMNS: &[Column] = &[
     Whole("TIME"),
@@ -30,20 +30,17 @@ const COLUMNS: &[Column] = &[
 const NOT_EXACT: &str = "No take-over has marked where the databases have parted. If the new site has worked since, the list \
     may also have work that it has finished and removed.";
 
-pub(super) async fn lost(asked: &site::Lost, style: Style) -> Result<ExitCode, CommandError> {
-    let new = asked
-        .store
-        .address()?
-        .ok_or("--store must name the database of the site that is active now")?;
+pub(super) async fn lost(asked: &site::Lost, style: Style) -> Result<ExitCode> {
+    let no_new =
+        CommandError::Usage("--store must name the database of the site that is active now");
+    let no_old =
+        CommandError::Usage("--old must name the database of the site that was active before");
+    let new = asked.store.address()?.ok_or(no_new)?;
     let old = match &asked.old {
         Some(url) => postgres_address("--old", url.expose())?,
-        None => asked
-            .sites
-            .other()?
-            .ok_or("--old must name the database of the site that was active before")?,
+        None => asked.sites.other()?.ok_or(no_old)?,
     };
-    let report =
-        transfer::lost::lost(&new, &old).await.map_err(|error| printable(&error.to_string()))?;
+    let report = transfer::lost::lost(&new, &old).await?;
     session::print(&match asked.output {
         TextOrJson::Json => document(&json(&report)?),
         TextOrJson::Text => text(&report, style),
@@ -97,7 +94,7 @@ fn time(time: Option<Timestamp>) -> Option<String> {
     rfc_3339(time.and_then(|time| jiff::Timestamp::from_nanosecond(time.0.into()).ok()))
 }
 
-fn json(report: &Report) -> Result<Json, CommandError> {
+fn json(report: &Report) -> Result<Json> {
     let lost = report.losses.iter().map(json_of_loss).collect::<Result<Vec<_>, _>>()?;
     let entry = |entry: &AuditEntry| {
         print::json(&telemetry::audit::shown(entry.clone())).map(|it| raw(&it))
@@ -106,7 +103,7 @@ fn json(report: &Report) -> Result<Json, CommandError> {
     Ok(object! { "count": lost.len(), "isExact": report.is_exact, "lost": lost, "audit": audit })
 }
 
-fn json_of_loss(Lost { namespace, run_id, loss }: &Lost) -> Result<Json, CommandError> {
+fn json_of_loss(Lost { namespace, run_id, loss }: &Lost) -> Result<Json> {
     let input = match &loss.input {
         Some(LostInput::Payloads(payloads)) => Some(raw(&print::json(payloads)?)),
         Some(LostInput::Json(text)) => Some(raw(text)),

@@ -14,12 +14,12 @@ mod status;
 use std::io::{Write as _, stdout};
 use std::process::ExitCode;
 
+use super::error::Result;
 use super::page::Style;
 use crate::config::site::SiteCommand;
-use crate::error::CommandError;
 
 /// These commands print as they go.
-pub(super) async fn site(command: &SiteCommand, style: Style) -> Result<ExitCode, CommandError> {
+pub(super) async fn site(command: &SiteCommand, style: Style) -> Result<ExitCode> {
     match command {
         SiteCommand::Status(asked) => return status::status(asked, style).await,
         SiteCommand::Lost(asked) => return lost::lost(asked, style).await,

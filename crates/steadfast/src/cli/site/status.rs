@@ -11,18 +11,18 @@ use tokio::time::{Instant, sleep};
 use super::both::Both;
 use super::say;
 use crate::cli::NEEDS_ATTENTION;
+use crate::cli::error::{CommandError, Result};
 use crate::cli::json::{self, Json, object};
 use crate::cli::page::{Style, printable};
 use crate::cli::words::{counted, of_millis, rfc_3339};
 use crate::config::TextOrJson;
 use crate::config::site::Status;
-use crate::error::CommandError;
 
 /// How long a site may be silent. A busy node may renew its lease late, and one that cannot start says why only between its attempts.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(300);
 
-pub(super) async fn status(asked: &Status, style: Style) -> Result<ExitCode, CommandError> {
+pub(super) async fn status(asked: &Status, style: Style) -> Result<ExitCode> {
     let (own, other) = (asked.databases.own()?, asked.databases.sites.other()?);
     let deadline = Instant::now() + SILENCE_MAX;
     let both = loop {
@@ -33,7 +33,7 @@ pub(super) async fn status(asked: &Status, style: Style) -> Result<ExitCode, Com
         sleep(PAUSE).await;
     };
     if let (Err(error), None) = (&both.own.database, both.databases().next()) {
-        return Err(format!("--store {own}: {error}").into());
+        return Err(CommandError::Store { address: own.to_string(), cause: error.clone() });
     }
     match asked.output {
         TextOrJson::Text => both.lines(style).iter().for_each(|line| say(line)),
