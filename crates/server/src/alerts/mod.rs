@@ -45,7 +45,7 @@ use self::leader::{WritesElsewhere, until_turn_is};
 use self::message::Message;
 pub use self::ping::Monitor;
 pub use self::receiver::Receiver;
-pub use self::search::Thresholds;
+pub use self::search::{DISK_FREE_MIN, Thresholds};
 use self::search::{InNamespaces, InServer};
 pub use self::tracker::Timing;
 use self::tracker::{News, Tracker};

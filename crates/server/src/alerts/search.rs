@@ -24,8 +24,9 @@ const QUEUES_MAX: usize = 1000;
 const STORED_FRESH_FOR: Duration = Duration::from_secs(15 * 60);
 /// After a start, workers need some time to connect again, and shards to offer their tasks.
 const QUEUES_KNOWN_AFTER: Duration = Duration::from_secs(35);
-/// With fewer free bytes, the server tries a write without waiting for a caller to fail.
-const DISK_FREE_MIN: u64 = 16 << 20;
+/// A disk with fewer free bytes is as good as full, so the server tries a write without waiting for a caller to fail.
+/// A share would not do: a large disk works well with a small one.
+pub const DISK_FREE_MIN: u64 = 16 << 20;
 
 /// The limits that the operator sets.
 #[derive(Debug, Clone, Copy)]

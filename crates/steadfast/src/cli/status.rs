@@ -12,6 +12,7 @@ use proto::steadfast::api::v1::{
     DescribeServerResponse, GetStatisticsRequest, Level, ListProblemsRequest, ListProblemsResponse,
     Problem, RecurringKind, Sites, Text,
 };
+use server::alerts::DISK_FREE_MIN;
 use text::duration::rounded;
 use ui::Runbook;
 
@@ -23,9 +24,6 @@ use super::table::fields;
 use super::words::{counted, number, of_wire, rfc_3339, word};
 use super::{NEEDS_ATTENTION, function, runbook, web_ui};
 use crate::config::work::StatusArguments;
-
-/// A disk with fewer free bytes is as good as full. A share would not do: a large disk works well with a small one.
-const DISK_FREE_MIN: i64 = 16 << 20;
 
 type Health = (DescribeServerResponse, DescribeClusterResponse);
 
@@ -167,7 +165,7 @@ fn problems_of_server((server, cluster): &Health) -> Vec<Row> {
 
 fn full_disk(server: &DescribeServerResponse) -> Option<Row> {
     let size = |bytes: i64| text::size(bytes.unsigned_abs());
-    (server.disk_size > 0 && server.disk_free < DISK_FREE_MIN).then(|| Row {
+    (server.disk_size > 0 && server.disk_free < DISK_FREE_MIN.cast_signed()).then(|| Row {
         level: Level::Warning,
         reason: "DiskAlmostFull".to_owned(),
         summary: format!(
