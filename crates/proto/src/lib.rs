@@ -16,7 +16,7 @@ mod recurring;
 
 pub use job_names::{job_queue, task_queue_of};
 pub use json::bounded as bounded_list;
-pub use recurring::{GRACE_PERIODS, GRACE_PERIODS_IN_WORDS};
+pub use recurring::{CRONTAB_QUEUE_PREFIX, GRACE_PERIODS, GRACE_PERIODS_IN_WORDS};
 
 include!(concat!(env!("OUT_DIR"), "/api.rs"));
 include!(concat!(env!("OUT_DIR"), "/methods.rs"));

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 use crate::steadfast::api::v1::{
     RecurringKey, RecurringKind, RecurringRun, RecurringState, RunOutcome,
 };
+use crate::steadfast::jobs::v1::Clients;
 use crate::temporal::api::schedule::v1::schedule_action::Action;
 use crate::temporal::api::workflowservice::v1::DescribeScheduleResponse;
 
@@ -14,6 +15,8 @@ pub const GRACE_PERIODS: RangeInclusive<Duration> =
     Duration::from_secs(1)..=Duration::from_secs(366 * 24 * 3600);
 /// [`GRACE_PERIODS`], for the text of an error.
 pub const GRACE_PERIODS_IN_WORDS: &str = "between 1 second and 366 days";
+/// The line `CRONTAB.NAME` adds its jobs to the queue `cron-CRONTAB`.
+pub const CRONTAB_QUEUE_PREFIX: &str = "cron-";
 
 impl RecurringKind {
     pub const ALL: [Self; 4] =
@@ -116,12 +119,21 @@ impl RecurringRun {
     }
 }
 
+impl Clients {
+    /// How many workers or runners a queue has. Those without a name count as one, and only while they wait for a job.
+    pub fn worker_count(&self) -> usize {
+        let named = self.clients.iter().filter(|client| client.is_worker).count();
+        named.max((self.waiting_takes > 0).into())
+    }
+}
+
 impl DescribeScheduleResponse {
     /// The name of the crontab of which the schedule is a line. `steadfast cron` marks the actions that it writes.
     pub fn crontab(&self) -> Option<String> {
         let Action::StartWorkflow(job) =
             self.schedule.as_ref()?.action.as_ref()?.action.as_ref()?;
-        let crontab = crate::job_queue(&job.task_queue.as_ref()?.name)?.strip_prefix("cron-")?;
+        let crontab =
+            crate::job_queue(&job.task_queue.as_ref()?.name)?.strip_prefix(CRONTAB_QUEUE_PREFIX)?;
         job.memo.as_ref()?.fields.contains_key("crontab").then(|| crontab.to_owned())
     }
 }

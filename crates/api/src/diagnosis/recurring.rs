@@ -3,10 +3,11 @@
 use std::cmp::Reverse;
 
 use engine::explain::ExplainContext;
-use engine::explain::recurring::{CRONTAB_QUEUE_PREFIX, Recurring};
+use engine::explain::recurring::Recurring;
 use engine::jobs::api::{JobKey, Queue};
 use engine::values::recurring::overdue_time;
 use engine::values::time::Timestamp;
+use proto::CRONTAB_QUEUE_PREFIX;
 use proto::steadfast::api::v1::{
     DescribeRecurringWorkRequest, Explanation, RecurringKey, RecurringKind, RecurringRun,
     RecurringWork,
@@ -16,7 +17,7 @@ use tonic::Code;
 use super::context::Diagnosis;
 use super::problem_search::{Listed, Problems};
 use crate::WireError;
-use crate::api::{DescribeScheduleRequest, DescribeScheduleResponse};
+use crate::api::DescribeScheduleRequest;
 use crate::own_call::call;
 use crate::recurring::job_schedulers::is_stand_in;
 use crate::recurring::pages::Pages;
@@ -86,10 +87,20 @@ impl Diagnosis<'_> {
         let work = self.recurring_work(key.clone()).await?;
         let work =
             work.ok_or_else(|| WireError::not_found(format!("{} not found", key.kind().noun())))?;
-        let may_be_used_up = key.kind() == RecurringKind::Schedule && work.next_times.is_empty();
+        // The id of a crontab's line is `CRONTAB.NAME`.
+        let (may_be_line, may_be_used_up) = (key.id.contains('.'), work.next_times.is_empty());
         let mut facts = Recurring::of(work, self.time_of(key.kind()));
-        facts.is_used_up = may_be_used_up && self.is_used_up(&key.id).await?;
-        facts.has_no_runner = self.has_no_runner(key).await;
+        if key.kind() == RecurringKind::Schedule && (may_be_line || may_be_used_up) {
+            let (namespace, schedule_id) = (self.namespace.name.to_string(), key.id.clone());
+            let described =
+                call(self.frontend, DescribeScheduleRequest { namespace, schedule_id }).await?;
+            if may_be_line && let Some(crontab) = described.crontab() {
+                facts.has_no_runner = self.has_no_runner(&crontab).await?;
+            }
+            let state = described.schedule.and_then(|schedule| schedule.state).unwrap_or_default();
+            facts.is_used_up =
+                may_be_used_up && state.limited_actions && state.remaining_actions <= 0;
+        }
         if let Some(run) = &facts.open_run {
             facts.of_open_run = self.of_open_run(key.kind(), run, server, asks).await;
         }
@@ -138,28 +149,12 @@ impl Diagnosis<'_> {
         }
     }
 
-    async fn schedule(self, id: &str) -> Result<DescribeScheduleResponse, WireError> {
-        let namespace = self.namespace.name.to_string();
-        call(self.frontend, DescribeScheduleRequest { namespace, schedule_id: id.to_owned() }).await
-    }
-
-    async fn is_used_up(self, schedule_id: &str) -> Result<bool, WireError> {
-        let described = self.schedule(schedule_id).await?;
-        let state = described.schedule.and_then(|schedule| schedule.state).unwrap_or_default();
-        Ok(state.limited_actions && state.remaining_actions <= 0)
-    }
-
-    /// The explanation does without this fact if it cannot be read.
-    async fn has_no_runner(self, key: &RecurringKey) -> bool {
-        // The id of a crontab's line is `CRONTAB.NAME`.
-        if key.kind() != RecurringKind::Schedule || !key.id.contains('.') {
-            return false;
+    async fn has_no_runner(self, crontab: &str) -> Result<bool, WireError> {
+        match self.connected_workers(&format!("{CRONTAB_QUEUE_PREFIX}{crontab}")).await {
+            // In a rolling upgrade, an older node may have the queue.
+            Err(error) if error.code == Code::Unimplemented => Ok(false),
+            runners => Ok(runners?.count == 0),
         }
-        let Some(crontab) = self.schedule(&key.id).await.ok().and_then(|it| it.crontab()) else {
-            return false;
-        };
-        let runners = self.connected_workers(&format!("{CRONTAB_QUEUE_PREFIX}{crontab}")).await;
-        runners.is_some_and(|runners| runners.count == 0)
     }
 
     /// The explanation does without a run that cannot be read.

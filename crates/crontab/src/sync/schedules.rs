@@ -58,7 +58,7 @@ pub(super) struct Wanted<'a> {
 
 impl Schedules<'_> {
     pub(super) fn queue(&self) -> String {
-        format!("cron-{}", self.crontab)
+        format!("{}{}", proto::CRONTAB_QUEUE_PREFIX, self.crontab)
     }
 
     fn query(&self) -> String {

@@ -1,6 +1,7 @@
 //! Why a schedule, a cron workflow, a job scheduler or a cron function needs attention. [`crate::values::recurring`] decides whether it
 //! does. Its explanation and its row among the problems have the same sentence.
 
+pub(super) use proto::CRONTAB_QUEUE_PREFIX;
 use proto::steadfast::api::v1::{
     ActionKind, Condition, Evidence, Explanation, Level, Problem, Reason, RecurringHealth,
     RecurringKey, RecurringKind, RecurringRun, RecurringState, RecurringWork, RunOutcome,
@@ -18,8 +19,6 @@ use crate::values::time::Timestamp;
 
 /// How many next steps are taken over from the explanation of an open run.
 const STEPS_OF_RUN_MAX: usize = 2;
-/// The line `CRONTAB.NAME` adds its jobs to the queue `cron-CRONTAB`.
-pub const CRONTAB_QUEUE_PREFIX: &str = "cron-";
 
 /// What the rules read of recurring work.
 #[derive(Clone, Debug)]

@@ -100,10 +100,18 @@ async fn explained(session: &Session<'_>, asked: &Why) -> Result<(Explanation, T
 /// The line of a crontab that has this name.
 ///
 /// # Errors
-/// Several crontabs have one.
+/// Several crontabs have one, or the schedules cannot be read.
 async fn line_named(session: &Session<'_>, name: &str) -> Result<Option<Target>> {
-    // An older server has no such list.
-    match schedule::lines_named(session, name).await.unwrap_or_default().as_slice() {
+    use Code::{InvalidArgument, PermissionDenied, Unimplemented};
+    let ids = match schedule::lines_named(session, name).await {
+        // The server is too old for this list, the caller lacks its role, or the name is too long for any line.
+        Err(CommandError::Call {
+            code: Unimplemented | PermissionDenied | InvalidArgument,
+            ..
+        }) => return Ok(None),
+        ids => ids?,
+    };
+    match ids.as_slice() {
         [] => Ok(None),
         [id] => {
             if !session.is_json {

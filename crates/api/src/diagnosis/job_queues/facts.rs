@@ -9,12 +9,11 @@ use engine::jobs::api::{
 };
 use engine::jobs::{set_of, validate};
 use engine::values::time::Timestamp;
-use prost::Message as _;
-use proto::Request as _;
-use proto::steadfast::api::v1::{JobsResponse, ReadJobsRequest};
+use proto::steadfast::api::v1::ReadJobsRequest;
 
 use crate::WireError;
 use crate::diagnosis::context::Diagnosis;
+use crate::own_call::call;
 
 /// How many of the active jobs are read at each end of their line.
 const ACTIVE_MAX: u32 = 25;
@@ -121,8 +120,11 @@ impl Diagnosis<'_> {
     async fn with_workers(self, described: Queue, now: Timestamp) -> Result<JobQueue, WireError> {
         let (name, counts) = (&described.name, described.counts.unwrap_or_default());
         // To ask would create the queue's set.
-        let mut workers =
-            if counts == Counts::default() { None } else { self.connected_workers(name).await };
+        let mut workers = if counts == Counts::default() {
+            None
+        } else {
+            self.connected_workers(name).await.ok()
+        };
         let mut active: Vec<Job> = Vec::new();
         // Lost locks are among the oldest jobs, and those of live workers among the newest.
         for oldest_first in [true, false] {
@@ -149,23 +151,23 @@ impl Diagnosis<'_> {
     }
 
     /// Only the node of the queue knows them, and a call of the API finds that node.
-    pub(in crate::diagnosis) async fn connected_workers(self, queue: &str) -> Option<Workers> {
+    pub(in crate::diagnosis) async fn connected_workers(
+        self,
+        queue: &str,
+    ) -> Result<Workers, WireError> {
         let batch = Batch {
             operations: vec![operation(queue, Kind::Clients(Nothing {}))],
             ..Batch::default()
         };
         let request =
             ReadJobsRequest { namespace: self.namespace.name.to_string(), batch: Some(batch) };
-        let reply =
-            self.frontend.invoke_own(ReadJobsRequest::METHOD, request.encode_to_vec().into()).await;
-        let outcome::Kind::Clients(found) =
-            JobsResponse::decode(reply.ok()?).ok()?.outcomes.pop()?.kind?
-        else {
-            return None;
-        };
-        let attending = found.clients.iter().filter(|client| client.is_worker).count();
-        let is_one_idle = found.waiting_takes > 0;
-        Some(Workers { count: attending.max(is_one_idle.into()), is_one_idle })
+        match call(self.frontend, request).await?.outcomes.pop().and_then(|it| it.kind) {
+            Some(outcome::Kind::Clients(found)) => {
+                Ok(Workers { count: found.worker_count(), is_one_idle: found.waiting_takes > 0 })
+            }
+            Some(outcome::Kind::Refusal(refusal)) => Err(WireError::internal(refusal.message)),
+            _ => Err(WireError::internal("the job queue has not listed its clients")),
+        }
     }
 
     pub(super) async fn read_jobs(

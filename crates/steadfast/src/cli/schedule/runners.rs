@@ -15,7 +15,7 @@ pub(super) async fn awaited(
 ) -> Option<String> {
     let state = state_of_job(session, &run.job_queue, &run.id).await.ok()??;
     let waits = matches!(state, JobState::Waiting | JobState::Prioritized);
-    if !waits || !lacks_worker(session, &run.job_queue).await {
+    if !waits || session.job_queue(&run.job_queue).clients().await.ok()?.worker_count() > 0 {
         return None;
     }
     let crontab = match key.kind() {
@@ -27,11 +27,5 @@ pub(super) async fn awaited(
             "Waiting for a runner of the crontab {name}: start one with steadfast cron FILE."
         ),
         None => format!("Waiting for a worker of the queue {}: none is connected.", run.job_queue),
-    })
-}
-
-async fn lacks_worker(session: &Session<'_>, queue: &str) -> bool {
-    session.job_queue(queue).clients().await.is_ok_and(|found| {
-        found.waiting_takes == 0 && !found.clients.iter().any(|client| client.is_worker)
     })
 }
