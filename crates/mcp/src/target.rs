@@ -109,7 +109,7 @@ impl Target {
     }
 
     pub(crate) fn execution(&self) -> Option<WorkflowExecution> {
-        Some(WorkflowExecution { workflow_id: self.id.clone(), run_id: self.run_id.clone() })
+        client::parts::execution(&self.id, &self.run_id)
     }
 
     /// The workflow and the id of the activity. A standalone activity has no workflow.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::payload;
+use client::{parts, payload};
 use due_times::cron::Cron;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use prost::Message as _;
@@ -12,17 +12,15 @@ use proto::steadfast::api::v1::{
 };
 use proto::steadfast::jobs::v1::{Job, JobState};
 use proto::temporal::api::common::v1::{Memo, WorkflowType};
-use proto::temporal::api::enums::v1::{ScheduleOverlapPolicy, TaskQueueKind};
+use proto::temporal::api::enums::v1::ScheduleOverlapPolicy;
 use proto::temporal::api::schedule::v1::schedule_action::Action;
 use proto::temporal::api::schedule::v1::{
     Schedule, ScheduleAction, SchedulePatch, SchedulePolicies, ScheduleSpec, ScheduleState,
 };
-use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflow::v1::NewWorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1 as api;
 use serde_json::json;
 use tonic::{Code, Status};
-use uuid::Uuid;
 
 use super::jobs;
 use super::plan::{Marks, Pause, Stored};
@@ -132,7 +130,7 @@ impl Schedules<'_> {
             namespace: self.server.namespace(),
             schedule_id: wanted.id.to_owned(),
             schedule: Some(self.schedule(first)?),
-            request_id: Uuid::new_v4().to_string(),
+            request_id: parts::request_id(),
             ..Default::default()
         };
         match unless(Code::AlreadyExists, self.server.call(request).await)? {
@@ -175,7 +173,7 @@ impl Schedules<'_> {
             schedule_id: wanted.id.to_owned(),
             schedule: Some(schedule),
             conflict_token: described.conflict_token,
-            request_id: Uuid::new_v4().to_string(),
+            request_id: parts::request_id(),
             ..Default::default()
         };
         match self.server.call(request).await {
@@ -191,10 +189,9 @@ impl Schedules<'_> {
     /// Removes the runs that no runner has taken, and that stand for none of the line's present times.
     async fn drop_outdated(&self, wanted: Wanted<'_>, jitter: Duration) -> Result<(), Error> {
         let Ok(cron) = wanted.line.cron(wanted.zone) else { return Ok(()) };
-        let (kind, id) = (RecurringKind::Schedule.into(), wanted.id.to_owned());
         let request = DescribeRecurringWorkRequest {
             namespace: self.server.namespace(),
-            key: Some(RecurringKey { kind, id, ..Default::default() }),
+            key: Some(RecurringKey::new(RecurringKind::Schedule, wanted.id)),
         };
         let work = unless(Code::NotFound, self.server.call(request).await)?.and_then(|it| it.work);
         let now = jiff::Timestamp::now().as_second();
@@ -216,10 +213,9 @@ impl Schedules<'_> {
     }
 
     async fn set_grace_period(&self, wanted: Wanted<'_>) -> Result<(), Error> {
-        let (kind, id) = (RecurringKind::Schedule.into(), wanted.id.to_owned());
         let request = ChangeRecurringWorkRequest {
             namespace: self.server.namespace(),
-            key: Some(RecurringKey { kind, id, ..Default::default() }),
+            key: Some(RecurringKey::new(RecurringKind::Schedule, wanted.id)),
             action: RecurringAction::SetGracePeriod.into(),
             grace_period: wanted.line.options.grace.and_then(|span| span.try_into().ok()),
             ..Default::default()
@@ -232,7 +228,7 @@ impl Schedules<'_> {
             namespace: self.server.namespace(),
             schedule_id: id.to_owned(),
             patch: Some(SchedulePatch { pause: COMMENTED_OUT.to_owned(), ..Default::default() }),
-            request_id: Uuid::new_v4().to_string(),
+            request_id: parts::request_id(),
             ..Default::default()
         };
         unless(Code::NotFound, self.server.call(request).await)?;
@@ -305,11 +301,7 @@ impl Schedules<'_> {
         NewWorkflowExecutionInfo {
             workflow_id: id.to_owned(),
             workflow_type: Some(WorkflowType { name: id.to_owned() }),
-            task_queue: Some(TaskQueue {
-                name: proto::task_queue_of(&self.queue()),
-                kind: TaskQueueKind::Normal.into(),
-                ..Default::default()
-            }),
+            task_queue: parts::queue(&proto::task_queue_of(&self.queue())),
             input: Some(input),
             memo: Some(Memo { fields: fields.collect() }),
             ..Default::default()

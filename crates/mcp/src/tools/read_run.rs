@@ -22,17 +22,6 @@ use crate::message::shown;
 use crate::pages::Pager;
 use crate::target::Target;
 
-const KINDS: &[&str] = &[
-    "workflow",
-    "job",
-    "function_run",
-    "event",
-    "activity",
-    "schedule",
-    "task_queue",
-    "job_queue",
-    "function",
-];
 const PARTS: &[&str] = &["summary", "history", "steps", "attempts", "logs"];
 
 pub(super) const TOOL: Tool = Tool {
@@ -44,7 +33,7 @@ pub(super) const TOOL: Tool = Tool {
     effect: Effect::Reads,
     parameters: &[
         ID,
-        kind(KINDS),
+        kind(search::KINDS),
         Parameter(
             "part",
             Type::Choice(PARTS),
@@ -66,7 +55,7 @@ pub(super) const TOOL: Tool = Tool {
 };
 
 async fn read_run(call: &Call) -> Answer {
-    let target = &Target::of(call, KINDS).await?;
+    let target = &Target::of(call, search::KINDS).await?;
     let part = match call.arguments.get("part") {
         "" if !target.activity_id.is_empty() => "attempts",
         "" => "summary",

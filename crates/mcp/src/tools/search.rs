@@ -22,7 +22,7 @@ use crate::message::shown;
 use crate::pages::Pager;
 use crate::target::{kind_of, row};
 
-const KINDS: &[&str] = &[
+pub(super) const KINDS: &[&str] = &[
     "workflow",
     "job",
     "function_run",

@@ -1,6 +1,6 @@
 //! `steadfast access`: manages users, API keys and roles.
 
-use std::io::{Write, stderr, stdin};
+use std::io::stdin;
 
 use access::changes::{KEY, USER};
 use access::role_name;
@@ -13,6 +13,7 @@ use super::connect::Server;
 use super::error::{CommandError, Result};
 use super::page::{Style, printable};
 use super::print::{json, table};
+use super::session::remark;
 use crate::config::TextOrJson;
 use crate::config::access_command::{Access, AccessCommand, Purpose, RoleOf};
 
@@ -151,8 +152,7 @@ impl Dialog<'_> {
 
 /// Tells the person something while stdout has a secret, which a script may capture.
 fn note(text: &str) {
-    // If nobody reads it, there is nobody to tell.
-    let _ = writeln!(stderr(), "{}", printable(text));
+    remark(&(printable(text) + "\n"));
 }
 
 fn password(from_stdin: bool) -> Result<String> {

@@ -2,7 +2,6 @@
 
 mod feed;
 
-use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use proto::steadfast::api::v1::{AuditEntry, AuditOutcome, ListAuditEntriesRequest};
 use ui::AuditFormat;
@@ -11,7 +10,7 @@ use super::connect::Server;
 use super::error::Result;
 use super::page::{Style, printable};
 use super::session::{print, remark};
-use super::words::to_wire;
+use super::words::{of_wire, to_wire};
 use crate::config::audit::{Audit, Outcome, Output};
 
 /// How many entries people get, unless they ask for more.
@@ -107,8 +106,7 @@ impl Printer {
 
     /// One line, so that `grep` finds whole entries.
     fn text(&self, entry: &AuditEntry) -> String {
-        let time = entry.time.and_then(|time| Timestamp::new(time.seconds, time.nanos).ok());
-        let time = time.unwrap_or_default().to_zoned(self.zone.clone());
+        let time = of_wire(entry.time).unwrap_or_default().to_zoned(self.zone.clone());
         let outcome = match (entry.outcome(), entry.repeats) {
             (AuditOutcome::Refused, 0) => self.style.red("refused"),
             (AuditOutcome::Refused, more) => self.style.red(&format!("refused {} times", more + 1)),

@@ -3,7 +3,7 @@
 use proto::steadfast::api::v1::event_outcome::Kind;
 use proto::steadfast::api::v1::{
     DescribeEventRequest, Event, EventOutcome, FunctionRunStatus, ListEventsRequest,
-    SearchProgress, SendEventsRequest, SendEventsResponse,
+    SendEventsRequest, SendEventsResponse,
 };
 use serde::Deserialize;
 
@@ -85,7 +85,7 @@ async fn list(session: &Session<'_>, asked: &ListEvents) -> Result<()> {
         includes_large: session.is_json,
         ..Default::default()
     };
-    let (mut listing, mut examined) = (Listing::new(session, asked.limit), 0);
+    let mut listing = Listing::new(session, asked.limit);
     loop {
         request.page_size = listing.wanted().min(PAGE_MAX) as i32;
         let page = session.call(request.clone()).await?;
@@ -93,9 +93,7 @@ async fn list(session: &Session<'_>, asked: &ListEvents) -> Result<()> {
         if page.next_before.is_none() || listing.wanted() == 0 {
             return listing.end(page.next_before.is_some(), "No event matches.");
         }
-        let progress = page.progress.unwrap_or_default();
-        examined += progress.examined;
-        listing.searching(SearchProgress { examined, ..progress }, 0);
+        listing.searched(page.progress.unwrap_or_default());
         request.received_before = page.next_before;
     }
 }

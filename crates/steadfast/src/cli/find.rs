@@ -1,6 +1,6 @@
 //! `steadfast find`: finds any work by its id, or by a part of it.
 
-use proto::steadfast::api::v1::{FindWorkRequest, FoundWork, SearchProgress, WorkKind};
+use proto::steadfast::api::v1::{FindWorkRequest, FoundWork, WorkKind};
 
 use super::error::Result;
 use super::json::{Json, given, object};
@@ -19,7 +19,7 @@ pub(super) async fn find(session: &Session<'_>, asked: &Find) -> Result<()> {
         kinds: asked.kinds.iter().map(|kind| on_the_wire(*kind).into()).collect(),
         ..Default::default()
     };
-    let (mut listing, mut examined) = (Listing::new(session, asked.limit), 0);
+    let mut listing = Listing::new(session, asked.limit);
     loop {
         let page = session.call(request.clone()).await?;
         listing.add(&page.found)?;
@@ -27,9 +27,7 @@ pub(super) async fn find(session: &Session<'_>, asked: &Find) -> Result<()> {
             let none = "No id matches. To search in data, see --text of job list, event list and function runs.";
             return listing.end(!page.next_page_token.is_empty(), none);
         }
-        let progress = page.progress.unwrap_or_default();
-        examined += progress.examined;
-        listing.searching(SearchProgress { examined, ..progress }, 0);
+        listing.searched(page.progress.unwrap_or_default());
         request.next_page_token = page.next_page_token;
     }
 }

@@ -34,6 +34,8 @@ pub(super) struct Listing<'s> {
     /// Whether the user must be told that the list has a limit.
     is_limit_default: bool,
     count: usize,
+    /// How many items the calls of a search have examined.
+    examined: i64,
     has_more: bool,
     is_read: bool,
     rows: Vec<Vec<String>>,
@@ -49,6 +51,7 @@ impl<'s> Listing<'s> {
             limit: limit.or((!session.is_json).then_some(TEXT_LIMIT)).filter(|limit| *limit > 0),
             is_limit_default: limit.is_none(),
             count: 0,
+            examined: 0,
             has_more: false,
             is_read: true,
             rows: Vec::new(),
@@ -96,6 +99,12 @@ impl<'s> Listing<'s> {
             self.is_read = self.bar.aside(|| print(&text))?;
         }
         Ok(())
+    }
+
+    /// Adds the progress of one call of a search, and shows the sum.
+    pub(super) fn searched(&mut self, progress: SearchProgress) {
+        self.examined += progress.examined;
+        self.searching(SearchProgress { examined: self.examined, ..progress }, 0);
     }
 
     /// Shows how far a search has got. `examined` counts all its calls, and `held` what it has found but not added.

@@ -174,18 +174,17 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode)> {
 /// These commands print as they go.
 async fn work(asked: &Work, style: page::Style) -> Result<ExitCode> {
     let session = &Session::open(asked.calling(), style).await?;
+    let succeeded = |()| ExitCode::SUCCESS;
     match asked {
         Work::Status(asked) => status::status(session, asked).await,
         Work::Why(asked) => why::why(session, asked).await,
-        Work::Find(asked) => find::find(session, asked).await.map(|()| ExitCode::SUCCESS),
+        Work::Find(asked) => find::find(session, asked).await.map(succeeded),
         Work::Job(asked) => job::job(session, &asked.command).await,
-        Work::Event(asked) => {
-            event::event(session, &asked.command).await.map(|()| ExitCode::SUCCESS)
-        }
+        Work::Event(asked) => event::event(session, &asked.command).await.map(succeeded),
         Work::Function(asked) => function::function(session, &asked.command).await,
         Work::Schedule(asked) => schedule::schedule(session, &asked.command).await,
         Work::Retention(asked) => {
-            retention::retention(session, &asked.command).await.map(|()| ExitCode::SUCCESS)
+            retention::retention(session, &asked.command).await.map(succeeded)
         }
         Work::Batch(asked) => many::batch(session, &asked.command).await,
     }

@@ -9,7 +9,7 @@ use proto::steadfast::api::v1::{
     Action, ActionKind, Condition, ExplainExecutionRequest, Explanation, Reason, RecurringKey,
     RecurringKind, Text,
 };
-use proto::temporal::api::common::v1::{Payload, WorkflowExecution};
+use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::enums::v1::EventType;
 use proto::temporal::api::errordetails::v1::NamespaceNotFoundFailure;
 use proto::temporal::api::history::v1::history_event::Attributes;
@@ -151,6 +151,10 @@ fn is_missing(status: &Status) -> bool {
     status.code() == Code::NotFound && client::detail::<NamespaceNotFoundFailure>(status).is_none()
 }
 
+fn actions(why: &Explanation) -> impl Iterator<Item = &Action> {
+    why.next_steps.iter().filter_map(|step| step.action.as_ref())
+}
+
 /// The kind and the id of what is explained.
 fn subject(target: &Target) -> (&'static str, &str) {
     let ids = [
@@ -197,10 +201,9 @@ impl Answer {
             text.extend(self.origin.iter().map(|origin| format!("  {origin}{}\n", help.path())));
         }
         if let Some(page) = self.page(session) {
-            let mut actions = self.why.next_steps.iter().filter_map(|step| step.action.as_ref());
             let is_ours =
                 |action| self.command(action).is_some_and(|it| it.starts_with("steadfast "));
-            let note = match actions.all(is_ours) {
+            let note = match actions(&self.why).all(is_ours) {
                 true => "The same with all steps, as a page:",
                 false => "Without the program temporal, use the buttons of this page:",
             };
@@ -236,15 +239,9 @@ async fn complete(client: &Client, namespace: &str, why: &Explanation, target: &
     if target.workflow_id.is_empty() {
         return;
     }
-    let execution = Some(WorkflowExecution {
-        workflow_id: target.workflow_id.clone(),
-        run_id: target.run_id.clone(),
-    });
-    let own = |kind: ActionKind| {
-        let actions = why.next_steps.iter().filter_map(|step| step.action.as_ref());
-        actions.into_iter().find(|action| action.kind() == kind && action.execution.is_none())
-    };
-    if let Some(again) = own(ActionKind::StartAgain) {
+    let execution = client::parts::execution(&target.workflow_id, &target.run_id);
+    let of_kind = |kind| actions(why).filter(move |action| action.kind() == kind);
+    if let Some(again) = of_kind(ActionKind::StartAgain).find(|action| action.execution.is_none()) {
         let first = GetWorkflowExecutionHistoryRequest {
             namespace: namespace.to_owned(),
             execution: execution.clone(),
@@ -268,9 +265,7 @@ async fn complete(client: &Client, namespace: &str, why: &Explanation, target: &
             });
         }
     }
-    let actions = why.next_steps.iter().filter_map(|step| step.action.as_ref());
-    let mut resets = actions.filter(|action| action.kind() == ActionKind::ResetWorkflow);
-    if let Some(before) = resets.find(|action| action.event_id > 0) {
+    if let Some(before) = of_kind(ActionKind::ResetWorkflow).find(|action| action.event_id > 0) {
         let last = GetWorkflowExecutionHistoryReverseRequest {
             namespace: namespace.to_owned(),
             execution: before.execution.clone().or(execution),

@@ -70,7 +70,7 @@ async fn rerun(session: &Session<'_>, run: &str, from_step: &Option<String>) -> 
         namespace: session.namespace.clone(),
         function_run_id: run.to_owned(),
         from_step: from_step.clone().unwrap_or_default(),
-        request_id: uuid::Uuid::new_v4().to_string(),
+        request_id: client::parts::request_id(),
         only_if_latest: false,
     };
     let id = session.call(request).await?.function_run_id;

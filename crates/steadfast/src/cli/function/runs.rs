@@ -2,7 +2,7 @@
 
 use proto::steadfast::api::v1::{
     DescribeFunctionRunRequest, FunctionRun, FunctionRunStatus, FunctionStep,
-    ListFunctionRunsRequest, SearchProgress,
+    ListFunctionRunsRequest,
 };
 use serde_json::Value;
 
@@ -41,7 +41,7 @@ pub(super) async fn list(session: &Session<'_>, asked: &ListRuns) -> Result<()> 
     if let Some(typed) = &asked.function {
         request.function_id = id_of(session, typed).await?;
     }
-    let (mut listing, mut examined) = (Listing::new(session, asked.limit), 0);
+    let mut listing = Listing::new(session, asked.limit);
     loop {
         request.page_size = listing.wanted().min(PAGE_MAX) as i32;
         let mut page = session.call(request.clone()).await?;
@@ -53,9 +53,7 @@ pub(super) async fn list(session: &Session<'_>, asked: &ListRuns) -> Result<()> 
         if page.next_page_token.is_empty() || listing.wanted() == 0 {
             return listing.end(!page.next_page_token.is_empty(), "No run matches.");
         }
-        let progress = page.progress.unwrap_or_default();
-        examined += progress.examined;
-        listing.searching(SearchProgress { examined, ..progress }, 0);
+        listing.searched(page.progress.unwrap_or_default());
         request.next_page_token = page.next_page_token;
     }
 }

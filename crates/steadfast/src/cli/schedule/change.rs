@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use client::parts::request_id;
 use due_times::options::{ClockChanges, calendars, set_clock_changes};
 use engine::values::time::wire;
 use proto::steadfast::api::v1::{
@@ -12,7 +13,6 @@ use proto::steadfast::api::v1::{
 use proto::temporal::api::workflowservice::v1::{DescribeScheduleRequest, UpdateScheduleRequest};
 use text::duration::{precise, rounded};
 use tokio::time::{Instant, sleep};
-use uuid::Uuid;
 
 use super::POLL_INTERVAL;
 use super::find::{describe, in_words};
@@ -40,7 +40,7 @@ fn request(
         namespace: session.namespace.clone(),
         key: Some(key.clone()),
         action: action.into(),
-        request_id: Uuid::new_v4().to_string(),
+        request_id: request_id(),
         ..Default::default()
     }
 }
@@ -192,7 +192,7 @@ async fn choose_clock_changes(
         schedule_id: key.id.clone(),
         schedule: Some(schedule),
         conflict_token: described.conflict_token,
-        request_id: Uuid::new_v4().to_string(),
+        request_id: request_id(),
         ..Default::default()
     };
     session.call(update).await.map(drop)
