@@ -148,8 +148,7 @@ fn summary(address: &PostgresAddress, store: &PostgresStore, dev: &Dev, own: &st
     let runs = |it: &&Member| it.id != store.id() && it.holds_lease();
     let others = match store.views().borrow().members.iter().filter(runs).count() {
         0 => "no other node yet".to_owned(),
-        1 => "1 other node".to_owned(),
-        count => format!("{count} other nodes"),
+        count => text::counted(count, "other node"),
     };
     let new = if store.is_new() { " (new)" } else { "" };
     let site = dev.sites.name.as_ref().map_or_else(String::new, |name| match store.sites() {

@@ -180,7 +180,7 @@ fn place(flags: &StoreFlags, cluster: Option<String>) -> Result<Place, MoveError
     let variable = std::env::var_os("STEADFAST_DB_FILENAME").map(PathBuf::from);
     let is_postgres = match (&flags.db_filename, flags.postgres.is_set()) {
         (Some(_), true) if (flags.db_filename == variable) == flags.postgres.is_from_variable() => {
-            return Err(refused("--db-filename and --store exclude each other: choose one"));
+            return Err(wrong_flags(FlagError::ExcludeEachOther("--db-filename", "--store")));
         }
         (Some(_), true) => flags.db_filename == variable,
         (_, is_set) => is_set,

@@ -4,6 +4,7 @@ mod storage;
 
 use std::process::ExitCode;
 
+use self::storage::{seconds, size};
 use engine::explain::plain;
 use engine::values::time::duration;
 use jiff::tz::TimeZone;
@@ -107,14 +108,13 @@ fn server(session: &Session<'_>, health: Option<&Health>) -> (Option<Json>, Stri
         Some(format!("{} at {address}", if takes_work { "takes work" } else { "refuses work" })),
         Some(format!("version {}", server.version)),
         cluster.is_cluster.then(|| counted(nodes, "node")),
-        disk_free.map(|bytes| format!("{} free", text::size(bytes.unsigned_abs()))),
+        disk_free.map(|bytes| format!("{} free", size(bytes))),
         server.database.is_empty().then(|| "in memory".to_owned()),
     ];
     (Some(json), Vec::from_iter(parts.into_iter().flatten()).join(", "))
 }
 
 fn sites(sites: &Sites) -> (Json, String) {
-    let seconds = |span: Option<proto::Duration>| span.map(|it| duration(Some(&it)).as_secs_f64());
     let words = |span: Option<proto::Duration>| rounded(duration(span.as_ref()));
     let other = sites.other.as_ref().map(|other| {
         object! {
@@ -164,7 +164,6 @@ fn problems_of_server((server, cluster): &Health) -> Vec<Row> {
 }
 
 fn full_disk(server: &DescribeServerResponse) -> Option<Row> {
-    let size = |bytes: i64| text::size(bytes.unsigned_abs());
     (server.disk_size > 0 && server.disk_free < DISK_FREE_MIN.cast_signed()).then(|| Row {
         level: Level::Warning,
         reason: "DiskAlmostFull".to_owned(),

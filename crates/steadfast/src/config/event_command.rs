@@ -3,16 +3,7 @@
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
 
-use super::calling::{Calling, Data, Limit, parse_text, parse_time};
-
-#[derive(Debug, Clone, Args)]
-pub(crate) struct EventArguments {
-    #[command(subcommand)]
-    pub command: EventCommand,
-
-    #[command(flatten)]
-    pub calling: Calling,
-}
+use super::calling::{Data, Limit, parse_text, parse_time};
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum EventCommand {

@@ -2,16 +2,7 @@
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::calling::{Calling, Filter, Limit, Many, parse_text};
-
-#[derive(Debug, Clone, Args)]
-pub(crate) struct FunctionArguments {
-    #[command(subcommand)]
-    pub command: FunctionCommand,
-
-    #[command(flatten)]
-    pub calling: Calling,
-}
+use super::calling::{Filter, Limit, Many, parse_text};
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum FunctionCommand {

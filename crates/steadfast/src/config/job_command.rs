@@ -4,16 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::calling::{Calling, Data, Filter, Limit, Many, parse_text};
-
-#[derive(Debug, Clone, Args)]
-pub(crate) struct JobArguments {
-    #[command(subcommand)]
-    pub command: JobCommand,
-
-    #[command(flatten)]
-    pub calling: Calling,
-}
+use super::calling::{Data, Filter, Limit, Many, parse_text};
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum JobCommand {

@@ -2,19 +2,9 @@
 
 use std::time::Duration;
 
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 
-use super::calling::Calling;
 use super::span::parse_span;
-
-#[derive(Debug, Clone, Args)]
-pub(crate) struct RetentionArguments {
-    #[command(subcommand)]
-    pub command: RetentionCommand,
-
-    #[command(flatten)]
-    pub calling: Calling,
-}
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum RetentionCommand {

@@ -7,18 +7,9 @@ use clap::{Args, Subcommand, ValueEnum};
 use proto::GRACE_PERIODS;
 use proto::steadfast::api::v1::RecurringKind;
 
-use super::calling::{Calling, Limit, parse_text};
+use super::calling::{Limit, parse_text};
 use super::error::ValueError;
 use super::span::parse_span;
-
-#[derive(Debug, Clone, Args)]
-pub(crate) struct ScheduleArguments {
-    #[command(subcommand)]
-    pub command: ScheduleCommand,
-
-    #[command(flatten)]
-    pub calling: Calling,
-}
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum ScheduleCommand {

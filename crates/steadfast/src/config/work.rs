@@ -3,11 +3,11 @@
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::calling::{Calling, Limit, parse_text};
-use super::event_command::EventArguments;
-use super::function_command::FunctionArguments;
-use super::job_command::JobArguments;
-use super::retention_command::RetentionArguments;
-use super::schedule_command::ScheduleArguments;
+use super::event_command::EventCommand;
+use super::function_command::FunctionCommand;
+use super::job_command::JobCommand;
+use super::retention_command::RetentionCommand;
+use super::schedule_command::ScheduleCommand;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Work {
@@ -39,7 +39,7 @@ Examples:
   steadfast job list emails --state failed
   steadfast job retry emails --error timeout --after yesterday"
     )]
-    Job(JobArguments),
+    Job(InNamespace<JobCommand>),
     /// Send and search events.
     #[command(
         alias = "events",
@@ -48,7 +48,7 @@ Examples:
   steadfast event send order/paid '{\"order\": 1009}'
   steadfast event search ada@example.com --after 1h"
     )]
-    Event(EventArguments),
+    Event(InNamespace<EventCommand>),
     /// List, pause and replay functions and their runs.
     #[command(
         alias = "functions",
@@ -57,7 +57,7 @@ Examples:
   steadfast function runs shop-mail --status failed
   steadfast function replay shop-mail --after yesterday"
     )]
-    Function(FunctionArguments),
+    Function(InNamespace<FunctionCommand>),
     /// List, run and pause all that recurs, and read the logs of its runs.
     #[command(
         alias = "schedules",
@@ -67,18 +67,27 @@ Examples:
   steadfast schedule logs nightly --follow
   steadfast schedule set nightly --grace 2h"
     )]
-    Schedule(ScheduleArguments),
+    Schedule(InNamespace<ScheduleCommand>),
     /// Watch or stop an action on many.
     #[command(after_help = "\
 Examples:
   steadfast batch stop retry-5f0c2a7e45b1         the id is from the command that has begun it")]
-    Batch(BatchArguments),
+    Batch(InNamespace<BatchCommand>),
     /// Show, change or undo how long closed runs are kept.
     #[command(after_help = "\
 Examples:
   steadfast retention set 30d -n billing
   steadfast retention undo -n billing             within a day of a mistake")]
-    Retention(RetentionArguments),
+    Retention(InNamespace<RetentionCommand>),
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct InNamespace<C: Subcommand> {
+    #[command(subcommand)]
+    pub command: C,
+
+    #[command(flatten)]
+    pub calling: Calling,
 }
 
 impl Work {
@@ -87,12 +96,12 @@ impl Work {
             Self::Status(StatusArguments { calling, .. })
             | Self::Why(Why { calling, .. })
             | Self::Find(Find { calling, .. })
-            | Self::Job(JobArguments { calling, .. })
-            | Self::Event(EventArguments { calling, .. })
-            | Self::Function(FunctionArguments { calling, .. })
-            | Self::Schedule(ScheduleArguments { calling, .. })
-            | Self::Retention(RetentionArguments { calling, .. })
-            | Self::Batch(BatchArguments { calling, .. }) => calling,
+            | Self::Job(InNamespace { calling, .. })
+            | Self::Event(InNamespace { calling, .. })
+            | Self::Function(InNamespace { calling, .. })
+            | Self::Schedule(InNamespace { calling, .. })
+            | Self::Retention(InNamespace { calling, .. })
+            | Self::Batch(InNamespace { calling, .. }) => calling,
         }
     }
 }
@@ -191,15 +200,6 @@ pub(crate) enum FoundKind {
     FunctionRun,
     Event,
     EventName,
-}
-
-#[derive(Debug, Clone, Args)]
-pub(crate) struct BatchArguments {
-    #[command(subcommand)]
-    pub command: BatchCommand,
-
-    #[command(flatten)]
-    pub calling: Calling,
 }
 
 #[derive(Debug, Clone, Subcommand)]

@@ -95,7 +95,7 @@ fn durability(
 fn connections(setup: &PostgresSetup, nodes: usize) -> Finding {
     let PostgresSetup { connections_max: most, limited_by, pool_size, .. } = setup;
     let needed = nodes * pool_size;
-    let who = if nodes == 1 { "1 node".to_owned() } else { format!("{nodes} nodes") };
+    let who = text::counted(nodes, "node");
     if setup.is_pooled {
         return Finding::note(
             format!(

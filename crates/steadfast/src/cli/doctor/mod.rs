@@ -102,8 +102,7 @@ pub(super) fn page(findings: &[Finding], style: Style) -> String {
     let urgent = findings.iter().filter(|finding| finding.is_urgent()).count();
     let end = match urgent {
         0 => "Nothing must be done.".to_owned(),
-        1 => "1 thing must be done.".to_owned(),
-        _ => format!("{urgent} things must be done."),
+        _ => format!("{} must be done.", text::counted(urgent, "thing")),
     };
     let _ = writeln!(page, "\n{}", style.bold(&end));
     page

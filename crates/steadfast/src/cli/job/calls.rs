@@ -1,7 +1,7 @@
 //! Reads that several commands about job queues share.
 
 use client::jobs::all_queues;
-use proto::steadfast::jobs::v1::{JobState, ListLogs, Logs, Queue};
+use proto::steadfast::jobs::v1::{JobState, Queue};
 
 use crate::cli::error::{Result, user_error};
 use crate::cli::missing::did_you_mean;
@@ -18,15 +18,6 @@ pub(in crate::cli) async fn state_of_job(
     id: &str,
 ) -> Result<Option<JobState>> {
     Ok(session.job_queue(queue).job(id, true).await?.map(|job| job.state()))
-}
-
-pub(in crate::cli) async fn log_page(
-    session: &Session<'_>,
-    queue: &str,
-    id: &str,
-    from: u64,
-) -> Result<Logs> {
-    session.job_queue(queue).logs(ListLogs::starting_at(id, from)).await
 }
 
 /// The server takes a queue that does not exist for an empty one. A mistyped name must not look like "nothing matches".

@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 
 use proto::steadfast::api::v1::SearchProgress;
-use proto::steadfast::jobs::v1::{self as api, Job, JobState, Search};
+use proto::steadfast::jobs::v1::{self as api, Job, JobState, ListLogs, Search};
 
-use super::calls::{InQueue, existing, log_page, one_or_all, states_of};
+use super::calls::{InQueue, existing, one_or_all, states_of};
 use crate::cli::error::{Result, user_error};
 use crate::cli::json::{self, Json, object};
 use crate::cli::listing::{Item, Listing};
@@ -150,7 +150,7 @@ pub(super) async fn show(session: &Session<'_>, queue: &str, id: &str) -> Result
 async fn log(session: &Session<'_>, queue: &str, id: &str) -> Result<Vec<String>> {
     let (mut lines, mut from) = (Vec::new(), 0);
     loop {
-        let page = log_page(session, queue, id, from).await?;
+        let page = session.job_queue(queue).logs(ListLogs::starting_at(id, from)).await?;
         from = page.next_after(from);
         let is_last = from >= page.end();
         lines.extend(page.lines);

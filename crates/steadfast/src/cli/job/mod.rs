@@ -11,7 +11,7 @@ use std::process::ExitCode;
 
 use proto::steadfast::api::v1::bulk_action::Verb;
 
-pub(super) use self::calls::{log_page, state_of_job};
+pub(super) use self::calls::state_of_job;
 use super::error::Result;
 use super::session::Session;
 use crate::config::job_command::{JobCommand, State};

@@ -3,13 +3,13 @@
 use std::io::{IsTerminal as _, stdout};
 
 use proto::steadfast::api::v1::{RecurringKey, RecurringRun, RunOutcome};
-use proto::steadfast::jobs::v1::JobState;
+use proto::steadfast::jobs::v1::{JobState, ListLogs};
 use text::log::{on_screen, plain};
 
 use super::POLL_INTERVAL;
 use super::find::{describe, in_words};
 use crate::cli::error::{Result, user_error};
-use crate::cli::job::{log_page, state_of_job};
+use crate::cli::job::state_of_job;
 use crate::cli::json::object;
 use crate::cli::page::{is_unprintable, printable};
 use crate::cli::session::{Session, print, remark};
@@ -25,7 +25,8 @@ pub(super) async fn logs(
     loop {
         // The state comes first, so that no last line can come between the two calls.
         let is_open = is_open(session, key, &run).await?;
-        let page = log_page(session, &run.job_queue, &run.id, from).await?;
+        let page =
+            session.job_queue(&run.job_queue).logs(ListLogs::starting_at(&run.id, from)).await?;
         if from < page.removed() {
             remark("[lines that the job has not kept]\n");
         }

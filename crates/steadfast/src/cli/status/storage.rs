@@ -23,11 +23,11 @@ pub(super) async fn read(
     session.call(DescribeStorageRequest { namespace, ..Default::default() }).await.ok()
 }
 
-fn size(bytes: i64) -> String {
+pub(super) fn size(bytes: i64) -> String {
     text::size(bytes.unsigned_abs())
 }
 
-fn seconds(span: Option<proto::Duration>) -> Option<f64> {
+pub(super) fn seconds(span: Option<proto::Duration>) -> Option<f64> {
     span.map(|span| duration(Some(&span)).as_secs_f64())
 }
 
