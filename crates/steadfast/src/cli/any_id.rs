@@ -26,9 +26,10 @@ fn request(session: &Session<'_>, id: &str, is_exact: bool) -> FindWorkRequest {
 /// # Errors
 /// Several things have it, or one that the server does not explain. The text has their commands.
 pub(super) async fn target(session: &Session<'_>, id: &str) -> Result<Option<Target>> {
-    // An older server has no search, and then only knows that there is no such workflow.
-    let Ok(answer) = session.client.call(request(session, id, true)).await else { return Ok(None) };
-    let mut found = answer.found;
+let mut found = match session.call(request(session, id, true)).await {
+Err(error) if error.refuses_search() => return Ok(None),
+answer => answer?.found,
+};
     // A task queue often has the name of what runs on it.
     if found.iter().any(|it| explainable(session, it).is_some()) {
         found.retain(|it| !matches!(it.kind(), WorkKind::TaskQueue | WorkKind::EventName));

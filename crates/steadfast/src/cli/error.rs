@@ -71,6 +71,12 @@ pub(super) enum CommandError {
 }
 
 impl CommandError {
+    /// Whether a search cannot be made: the server is too old for it, the caller lacks its role, or the text is too long for an id.
+    pub(super) fn refuses_search(&self) -> bool {
+        use Code::{InvalidArgument, PermissionDenied, Unimplemented};
+        matches!(self, Self::Call { code: Unimplemented | PermissionDenied | InvalidArgument, .. })
+    }
+
     pub(super) fn unreadable(what: &str) -> impl FnOnce(io::Error) -> Self {
         move |cause| Self::Unreadable { what: what.to_owned(), cause }
     }
@@ -83,3 +89,17 @@ macro_rules! user_error {
     };
 }
 pub(super) use user_error;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_does_not_count_as_a_search_without_results() {
+        let refuses = |code| CommandError::Call { code, text: String::new() }.refuses_search();
+        assert!([Code::Unimplemented, Code::PermissionDenied].into_iter().all(refuses));
+        assert!(
+            ![Code::Unavailable, Code::DeadlineExceeded, Code::Internal].into_iter().any(refuses)
+        );
+    }
+}

@@ -102,13 +102,8 @@ async fn explained(session: &Session<'_>, asked: &Why) -> Result<(Explanation, T
 /// # Errors
 /// Several crontabs have one, or the schedules cannot be read.
 async fn line_named(session: &Session<'_>, name: &str) -> Result<Option<Target>> {
-    use Code::{InvalidArgument, PermissionDenied, Unimplemented};
     let ids = match schedule::lines_named(session, name).await {
-        // The server is too old for this list, the caller lacks its role, or the name is too long for any line.
-        Err(CommandError::Call {
-            code: Unimplemented | PermissionDenied | InvalidArgument,
-            ..
-        }) => return Ok(None),
+Err(error) if error.refuses_search() => return Ok(None),
         ids => ids?,
     };
     match ids.as_slice() {
