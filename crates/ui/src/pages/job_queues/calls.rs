@@ -4,7 +4,7 @@ use crate::kit::api::Failure;
 use crate::kit::view::View;
 use client::JobQueue;
 use proto::steadfast::api::v1::{ExplainExecutionRequest, Explanation};
-use proto::steadfast::jobs::v1::{Clients, Get, Job, Queue};
+use proto::steadfast::jobs::v1::{Get, Job, Queue};
 
 /// The parts of a page's path.
 const QUEUE: usize = 3;
@@ -49,12 +49,7 @@ pub(crate) async fn brief_jobs(
 /// The queue, and how many workers it has.
 pub(super) async fn describe(view: &View) -> Result<(Queue, usize), Failure> {
     let queue = this_queue(view);
-    Ok((queue.describe().await?, workers_among(&queue.clients().await?)))
-}
-
-/// A script that waits for a job has not announced itself.
-pub(super) fn workers_among(Clients { clients, waiting_takes }: &Clients) -> usize {
-    clients.iter().filter(|client| client.is_worker).count().max((*waiting_takes > 0).into())
+    Ok((queue.describe().await?, queue.clients().await?.worker_count()))
 }
 
 /// Why a job does not run, or without an id, why none of the queue does.

@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::Reason;
 use proto::steadfast::jobs::v1::{Client, Clients, Job, JobState, Queue, Search};
 
-use super::calls::{explain, queue_address, queue_name, this_queue, workers_among};
+use super::calls::{explain, queue_address, queue_name, this_queue};
 use super::head::{answer, head};
 use super::listed::job_link;
 use super::state::{count_of, moment, rate, signed};
@@ -30,7 +30,7 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
         .filter(|why| matches!(why.reason(), Reason::NoJobWorker | Reason::JobWorkerGone));
     let workers = Vec::from_iter(clients.clients.iter().filter(|client| client.is_worker));
     let main = html! {
-        (head(&view, &queue, workers_among(&clients), "workers"))
+        (head(&view, &queue, clients.worker_count(), "workers"))
         div.flow id="workers" data-live {
             @if let Some(lack) = &lack { (answer(&view, lack, true)) }
             (facts(&queue, &clients))
