@@ -17,13 +17,13 @@ use crate::doubt::{Cause, Doubt};
 use crate::failure::Failure;
 use crate::owner_record::OwnerRecord;
 use crate::pack_index::first_id_at;
-use crate::schemas::upkeep::Claim;
+use crate::schemas::upkeep::OwnerNote;
 use crate::status::Witness;
 use crate::{Bucket, Cold, PackName, strangers};
 
 /// The keys of the notes, and their prefix.
 const NOTES: &str = "cold/buckets/";
-const CLAIM: &str = "cold/buckets/claim";
+const OWNER_NOTE: &str = "cold/buckets/claim";
 const ADOPTED: &str = "cold/buckets/adopted";
 /// It exists while a bucket may lack earlier packs, and gets a new value with each new bucket.
 pub(crate) const UNFILLED: &str = "cold/buckets/unfilled";
@@ -38,7 +38,7 @@ const UNSETTLED: &str = "this site has only just become active, and the other on
     20 minutes after the server has written the switch into all buckets, or with `steadfast cold adopt`. The log names a bucket that \
     takes no writes";
 
-impl Claim {
+impl OwnerNote {
     fn why_unsettled(&self, now: Timestamp) -> Option<String> {
         (now.since(Timestamp(self.switched)) < SETTLED_AFTER).then(|| UNSETTLED.to_owned())
     }
@@ -57,7 +57,7 @@ struct Survey {
     found: Vec<Found>,
     /// The owner record that describes this database.
     own: OwnerRecord,
-    claim: Claim,
+    owner_note: OwnerNote,
     notes: BTreeMap<String, Bytes>,
 }
 
@@ -113,7 +113,7 @@ impl Cold {
         let doubts = self.doubts(&survey).await?;
         let are_emptied = doubts.iter().all(|doubt| doubt.cause == Cause::Emptied);
         if !doubts.is_empty() && are_emptied && survey.owner_records().count() > 0 {
-            self.claim(&survey, true).await?;
+            self.acquire(&survey, true).await?;
         }
         self.confirm_owner(false).await.map(drop)
     }
@@ -145,8 +145,8 @@ impl Cold {
                         .fold(survey.own.adoptions, u64::max);
                     survey.own.adoptions = last.saturating_add(1);
                 }
-                (survey.own.contested, survey.claim.switched) = (0, 0);
-                self.claim(&survey, true).await?;
+                (survey.own.contested, survey.owner_note.switched) = (0, 0);
+                self.acquire(&survey, true).await?;
                 let id = Vec::from(first_id_at(self.clock.read().wall()));
                 self.tiered().meta_put(vec![(ADOPTED.to_owned(), Some(id.into()))]).await?;
                 let mut health = lock(&self.health);
@@ -159,12 +159,12 @@ impl Cold {
         })
     }
 
-    /// Also claims new buckets, and keeps the owner records up to date. Deletions must go on in a bucket that is full, so only
-    /// a move needs the claim to succeed.
+    /// Also acquires new buckets, and keeps the owner records up to date. Deletions must go on in a bucket that is full, so only
+    /// a move needs that to succeed.
     async fn confirm_owner(&self, is_for_move: bool) -> Result<Survey, Failure> {
         let mut survey = self.survey().await?;
         if !self.doubts(&survey).await?.is_empty() {
-            // Another node may have claimed a bucket between the reads.
+            // Another node may have acquired a bucket between the reads.
             survey = self.survey().await?;
             if let Some(doubt) = self.doubts(&survey).await?.into_iter().next() {
                 if let Err(error) = self.contest(&survey).await {
@@ -174,13 +174,13 @@ impl Cold {
             }
         }
         lock(&self.health).may_lack_packs = survey.notes.contains_key(UNFILLED);
-        let are_new = survey.claim.urls != self.sorted_urls();
-        let is_unclaimed = are_new || survey.owner_records().count() < survey.found.len();
+        let are_new = survey.owner_note.urls != self.sorted_urls();
+        let is_unowned = are_new || survey.owner_records().count() < survey.found.len();
         let is_outdated = survey.owner_records().any(|record| *record != survey.own);
-        if (is_unclaimed || is_outdated || self.is_renewal_due(&survey))
-            && let Err(error) = self.claim(&survey, are_new).await
+        if (is_unowned || is_outdated || self.is_renewal_due(&survey))
+            && let Err(error) = self.acquire(&survey, are_new).await
         {
-            if is_unclaimed && (is_for_move || !matches!(error, Failure::Bucket(_))) {
+            if is_unowned && (is_for_move || !matches!(error, Failure::Bucket(_))) {
                 return Err(error);
             }
             tracing::warn!(%error, "the owner record of a bucket is not up to date; the server tries again");
@@ -195,13 +195,21 @@ impl Cold {
         });
         let found = found.collect();
         let notes = BTreeMap::from_iter(self.tiered().meta_scan(NOTES).await?);
-        let claim = notes.get(CLAIM).and_then(|it| Claim::decode(&it[..]).ok()).unwrap_or_default();
+        let owner_note = notes
+            .get(OWNER_NOTE)
+            .and_then(|it| OwnerNote::decode(&it[..]).ok())
+            .unwrap_or_default();
         let identity = self.pack_index()?.0.identity().await?;
-        let own = OwnerRecord::new(identity, claim.record.clone().unwrap_or_default());
-        let mut survey = Survey { found, own, claim, notes };
+        let own = OwnerRecord::new(identity, owner_note.record.clone().unwrap_or_default());
+        let mut survey = Survey { found, own, owner_note, notes };
         survey.own.contested = survey.owner_records().map(|it| it.contested).max().unwrap_or(0);
-        if survey.claim.record.as_ref().is_some_and(|last| survey.own.has_taken_over_from(last)) {
-            survey.claim.switched = self.clock.now().0;
+        if survey
+            .owner_note
+            .record
+            .as_ref()
+            .is_some_and(|last| survey.own.has_taken_over_from(last))
+        {
+            survey.owner_note.switched = self.clock.now().0;
         }
         Ok(survey)
     }
@@ -231,7 +239,7 @@ impl Cold {
     }
 
     async fn objection_to_purge(&self, survey: &Survey) -> Result<Option<String>, Failure> {
-        Ok(self.rival(survey).await?.or_else(|| survey.claim.why_unsettled(self.clock.now())))
+        Ok(self.rival(survey).await?.or_else(|| survey.owner_note.why_unsettled(self.clock.now())))
     }
 
     async fn doubts(&self, survey: &Survey) -> Result<Vec<Doubt>, Failure> {
@@ -244,13 +252,13 @@ impl Cold {
             }
         }
         for (bucket, found) in self.buckets().each().iter().zip(&survey.found) {
-            let was_claimed = survey.claim.urls.iter().any(|url| url == bucket.url());
-            let cause = match (found, survey.claim.record.as_ref().filter(|_| was_claimed)) {
+            let was_owned = survey.owner_note.urls.iter().any(|url| url == bucket.url());
+            let cause = match (found, survey.owner_note.record.as_ref().filter(|_| was_owned)) {
                 (Found::Record(record), _) | (Found::Damage, Some(record)) => {
                     record.objection_to(&survey.own)
                 }
                 (Found::Nothing, Some(_)) => Some(Cause::Emptied),
-                (_, None) => self.objection_to_claim(bucket, survey).await?,
+                (_, None) => self.objection_to_acquiring(bucket, survey).await?,
             };
             doubts.extend(cause.map(|cause| Doubt { url: bucket.url().to_owned(), cause }));
         }
@@ -258,7 +266,7 @@ impl Cold {
     }
 
     /// A bucket without an owner record is new, or an older program has written its packs.
-    async fn objection_to_claim(
+    async fn objection_to_acquiring(
         &self,
         bucket: &Bucket,
         survey: &Survey,
@@ -267,7 +275,7 @@ impl Cold {
         if self.pack_index()?.0.get(newest.id).await?.is_none() {
             return Ok(Some(Cause::Stranger(newest.to_string())));
         }
-        Ok(match &survey.claim.record {
+        Ok(match &survey.owner_note.record {
             Some(record) => record.objection_to(&survey.own),
             None => survey.notes.contains_key(COPY_NOTE).then_some(Cause::Restored),
         })
@@ -290,9 +298,9 @@ impl Cold {
     }
 
     /// The owner records come first, so the database never expects one that was not written.
-    async fn claim(&self, survey: &Survey, are_new: bool) -> Result<(), Failure> {
+    async fn acquire(&self, survey: &Survey, are_new: bool) -> Result<(), Failure> {
         self.nodes_may_write().await?;
-        let (mut record, mut renewed) = (survey.own.clone(), survey.claim.renewed);
+        let (mut record, mut renewed) = (survey.own.clone(), survey.owner_note.renewed);
         if self.is_renewal_due(survey) {
             (record.renewals, renewed) = (record.renewals.saturating_add(1), self.clock.now().0);
         }
@@ -307,9 +315,10 @@ impl Cold {
                 return Err(bucket.away("it does not keep what is written").into());
             }
         }
-        let switched = survey.claim.switched;
-        let claim = Claim { record: Some(record), urls: self.sorted_urls(), renewed, switched };
-        let mut notes = vec![(CLAIM.to_owned(), Some(claim.encode_to_vec().into()))];
+        let switched = survey.owner_note.switched;
+        let owner_note =
+            OwnerNote { record: Some(record), urls: self.sorted_urls(), renewed, switched };
+        let mut notes = vec![(OWNER_NOTE.to_owned(), Some(owner_note.encode_to_vec().into()))];
         let may_lack_packs = are_new && !self.totals().await?.is_empty();
         if may_lack_packs {
             notes.push((UNFILLED.to_owned(), Some(Vec::from(Uuid::new_v4()).into())));
@@ -321,7 +330,7 @@ impl Cold {
 
     fn is_renewal_due(&self, survey: &Survey) -> bool {
         survey.own.has_counters()
-            && self.clock.now().since(Timestamp(survey.claim.renewed)) >= RENEW_EVERY
+            && self.clock.now().since(Timestamp(survey.owner_note.renewed)) >= RENEW_EVERY
     }
 
     fn sorted_urls(&self) -> Vec<String> {
@@ -338,9 +347,9 @@ mod tests {
     #[test]
     fn a_purge_waits_for_twenty_minutes_after_a_switch() {
         let at = |minutes: i64| Timestamp(minutes * 60_000_000_000);
-        let claim = Claim { switched: at(100).0, ..Claim::default() };
-        let waits = [100, 119, 120].map(|minutes| claim.why_unsettled(at(minutes)).is_some());
+        let owner_note = OwnerNote { switched: at(100).0, ..OwnerNote::default() };
+        let waits = [100, 119, 120].map(|minutes| owner_note.why_unsettled(at(minutes)).is_some());
         assert_eq!(waits, [true, true, false]);
-        assert_eq!(Claim::default().why_unsettled(at(100)), None);
+        assert_eq!(OwnerNote::default().why_unsettled(at(100)), None);
     }
 }

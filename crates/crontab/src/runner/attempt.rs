@@ -15,7 +15,7 @@ use super::command::{Command, Stop};
 use super::link::LineState;
 use super::lock::{LOCK, Lock};
 use super::output::{Output, own_line};
-use super::pid_file::{AttemptId, Claim, PidFile, Record};
+use super::pid_file::{AttemptId, LockedFile, PidFile, Record};
 use super::process::{End, Process};
 use super::session::{Identity, POLL_EVERY};
 use super::worker::Worker;
@@ -73,7 +73,7 @@ struct Turn {
     command: Command,
     place: OwnedSemaphorePermit,
     file: PidFile,
-    claim: Claim,
+    locked: LockedFile,
 }
 
 impl Attempt<'_> {
@@ -86,10 +86,10 @@ impl Attempt<'_> {
             let Some(command) = command else { return Err(Box::new(self.without_line().await)) };
             let file = worker.pid_files.of_line(&job.name, command.may_overlap.then_some(&*job.id));
             if let Some(place) = worker.place(&job.name, &command)
-                && let Some(claim) = file.claim(&AttemptId::of(job)).await
+                && let Some(locked) = file.lock_for(&AttemptId::of(job)).await
                 && self.lock.is_certain()
             {
-                return Ok(Turn { command, place, file, claim });
+                return Ok(Turn { command, place, file, locked });
             }
             if command.may_overlap || began.elapsed() > LOCK {
                 return Err(Box::new(self.postpone("an earlier command of this line still runs")));
@@ -136,16 +136,16 @@ impl Attempt<'_> {
         Kind::Postpone(Postpone { id, token, delay_ms })
     }
 
-    async fn carry_out(self, Turn { command, place, file, claim }: Turn) {
+    async fn carry_out(self, Turn { command, place, file, locked }: Turn) {
         let (worker, job) = (self.worker, self.job);
         let mut log = JoinSet::new();
-        let end = if let Some(end) = claim.unreported_end(job) {
-            claim.renew(self.lock.token());
+        let end = if let Some(end) = locked.unreported_end(job) {
+            locked.renew(self.lock.token());
             end
         } else {
             let (began, (output, lines)) = (Instant::now(), Output::new());
             log.spawn(send_log(Arc::clone(worker), job.id.clone(), job.name.clone(), lines));
-            let end = self.run_command(command, &file, claim, output).await;
+            let end = self.run_command(command, &file, locked, output).await;
             end.print(&job.name, began.elapsed());
             end
         };
@@ -161,7 +161,7 @@ impl Attempt<'_> {
         &self,
         command: Command,
         file: &PidFile,
-        claim: Claim,
+        locked: LockedFile,
         output: Output,
     ) -> End {
         let (worker, job) = (self.worker, self.job);
@@ -178,7 +178,7 @@ impl Attempt<'_> {
             starts: job.attempts_started,
             end: None,
         };
-        claim.write(&record);
+        locked.write(&record);
         if job.attempts_made > 0 || job.stalled_count > 0 {
             output.note(&format!("the command runs again, on {}", worker.name));
         }

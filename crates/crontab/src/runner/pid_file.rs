@@ -85,55 +85,55 @@ pub(super) struct PidFile(PathBuf);
 
 impl PidFile {
     /// `None` while the line is busy. The caller must have the lock of this attempt's job.
-    pub(super) async fn claim(&self, attempt: &AttemptId) -> Option<Claim> {
-        let mut claim = self.try_lock().unwrap_or_else(|error| {
+    pub(super) async fn lock_for(&self, attempt: &AttemptId) -> Option<LockedFile> {
+        let mut locked = self.try_lock().unwrap_or_else(|error| {
             warn(&self.0, &error);
-            Some(Claim { path: self.0.clone(), file: None, record: None })
+            Some(LockedFile { path: self.0.clone(), file: None, record: None })
         })?;
-        claim.make_way(Some(attempt)).await.then_some(claim)
+        locked.make_way(Some(attempt)).await.then_some(locked)
     }
 
     /// The record of a runner that has died, as soon as its command has ended.
     pub(super) async fn abandoned(&self) -> Option<Record> {
         loop {
-            let mut claim = self.lock().await?;
-            let record = claim.record.clone().filter(|it| it.runner.has_died_here())?;
-            if claim.make_way(None).await {
+            let mut locked = self.lock().await?;
+            let record = locked.record.clone().filter(|it| it.runner.has_died_here())?;
+            if locked.make_way(None).await {
                 return Some(record);
             }
-            drop(claim);
+            drop(locked);
             sleep(POLL_EVERY).await;
         }
     }
 
     /// Changes nothing if another runner has taken the line over.
     pub(super) async fn update(&self, record: &Record) {
-        if let Some(mut claim) = self.lock().await
-            && claim.record.as_ref().is_some_and(|old| old.leader == record.leader)
+        if let Some(mut locked) = self.lock().await
+            && locked.record.as_ref().is_some_and(|old| old.leader == record.leader)
         {
             match record.end {
-                Some(End::Interrupted(_)) => claim.record = None,
-                _ => claim.write(record),
+                Some(End::Interrupted(_)) => locked.record = None,
+                _ => locked.write(record),
             }
         }
     }
 
     pub(super) async fn remove(&self, token: &str) {
-        if let Some(mut claim) = self.lock().await {
-            claim.record.take_if(|record| record.token == token && record.end.is_some());
+        if let Some(mut locked) = self.lock().await {
+            locked.record.take_if(|record| record.token == token && record.end.is_some());
         }
     }
 
-    async fn lock(&self) -> Option<Claim> {
+    async fn lock(&self) -> Option<LockedFile> {
         loop {
-            if let Some(claim) = self.try_lock().ok()? {
-                return Some(claim);
+            if let Some(locked) = self.try_lock().ok()? {
+                return Some(locked);
             }
             sleep(POLL_EVERY).await;
         }
     }
 
-    fn try_lock(&self) -> io::Result<Option<Claim>> {
+    fn try_lock(&self) -> io::Result<Option<LockedFile>> {
         // The system may clean the folder away at any time.
         self.0.parent().map_or(Ok(()), make_private_folder)?;
         let file =
@@ -146,7 +146,7 @@ impl PidFile {
         // The rest of a longer record may follow.
         let mut records = serde_json::Deserializer::from_reader(io::BufReader::new(&file));
         let record = Record::deserialize(&mut records).ok();
-        Ok(Some(Claim { path: self.0.clone(), file: Some(file), record }))
+        Ok(Some(LockedFile { path: self.0.clone(), file: Some(file), record }))
     }
 }
 
@@ -167,13 +167,13 @@ fn warn(path: &Path, error: &io::Error) {
 }
 
 /// A locked file. It is removed in the end if it has no record.
-pub(super) struct Claim {
+pub(super) struct LockedFile {
     path: PathBuf,
     file: Option<File>,
     record: Option<Record>,
 }
 
-impl Claim {
+impl LockedFile {
     /// Ends the recorded command if its runner has died, or has lost the job to `attempt`. Returns whether the line is free.
     async fn make_way(&mut self, attempt: Option<&AttemptId>) -> bool {
         let Some(record) = self.record.as_ref().filter(|it| it.end.is_none()) else { return true };
@@ -214,7 +214,7 @@ impl Claim {
     }
 }
 
-impl Drop for Claim {
+impl Drop for LockedFile {
     fn drop(&mut self) {
         let Some(file) = &self.file else { return };
         if self.record.is_none() {

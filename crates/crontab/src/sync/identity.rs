@@ -60,7 +60,7 @@ impl fmt::Display for File {
 }
 
 /// What a runner knows when it looks for its crontab.
-pub(super) struct Claim<'a> {
+pub(super) struct Candidate<'a> {
     pub file: &'a File,
     pub is_empty: bool,
     /// From `--name`.
@@ -82,7 +82,7 @@ pub(super) struct Claim<'a> {
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Undecided {
-    /// The claim lacks the likeness to the schedules of this name.
+    /// The candidate lacks the likeness to the schedules of this name.
     Compare(String),
     /// This crontab runs elsewhere. If that ends soon, the file is its successor.
     MayReplace(String),
@@ -100,7 +100,7 @@ enum Entry {
 
 type Decided = Result<(String, Entry), Undecided>;
 
-impl Claim<'_> {
+impl Candidate<'_> {
     /// Enters the file, and returns the name of its crontab. Changes nothing if it is undecided, or if all is as before.
     pub(super) fn settle(&self, all: &mut Crontabs) -> Result<String, Undecided> {
         let (name, entry) = match (self.home(all), self.name, self.former(all)) {

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use super::identity::{Claim, Crontabs, File, Undecided};
+use super::identity::{Candidate, Crontabs, File, Undecided};
 use super::plan::Likeness;
 use super::plan::tests::{content, stored};
 
@@ -31,7 +31,7 @@ impl Fleet {
             (name.to_owned(), Likeness::of(&content.marks, &schedules))
         };
         let likeness = BTreeMap::from(["c", "c-2", "c-3"].map(like));
-        let claim = Claim {
+        let candidate = Candidate {
             file: &file,
             is_empty: text.is_empty(),
             name: self.name,
@@ -43,13 +43,13 @@ impl Fleet {
             likeness: &likeness,
             is_vacant: &|path| path == "moved",
         };
-        let name = match claim.settle(&mut self.crontabs) {
+        let name = match candidate.settle(&mut self.crontabs) {
             Err(Undecided::MayReplace(_)) => return "waits".to_owned(),
             settled => settled.unwrap(),
         };
         self.crontabs.retain(|_, crontab| !crontab.files.is_empty());
         let mut again = self.crontabs.clone();
-        assert_eq!(claim.settle(&mut again), Ok(name.clone()));
+        assert_eq!(candidate.settle(&mut again), Ok(name.clone()));
         assert_eq!(again, self.crontabs);
         if self.crontabs[&name].version == file.version {
             self.texts.insert(name.clone(), text);

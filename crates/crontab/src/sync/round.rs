@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::cut::{Ending, Unended};
-use super::identity::{Claim, Crontab, Crontabs, File, Undecided};
+use super::identity::{Candidate, Crontab, Crontabs, File, Undecided};
 use super::place;
 use super::plan::{Content, Likeness, Pause, Plan, Stored, plan};
 use super::retirement::read_roster;
@@ -311,7 +311,7 @@ impl Syncer {
         running: &BTreeSet<Digest>,
         likeness: &BTreeMap<String, Likeness>,
     ) -> Result<Standing, Undecided> {
-        let claim = Claim {
+        let candidate = Candidate {
             file: &self.file,
             is_empty: self.content.lines.is_empty(),
             name: self.source.name.as_deref(),
@@ -323,19 +323,20 @@ impl Syncer {
             likeness,
             is_vacant: &|path| place::is_vacant(path, &self.source.path),
         };
-        let name = claim.settle(all)?;
+        let name = candidate.settle(all)?;
         let Crontab { files, unedited, version, zone, changes, ending, .. } =
             all.entry(name.clone()).or_default();
         let is_noted = !self.is_edited && ending.is_some_and(|it| it.version == *version);
         if !is_noted && *version == self.file.version && self.open_row.is_none() {
             *ending = Some(Ending::of(&self.content));
         }
-        let starts_alone = self.name.is_none() && !files.iter().any(|file| claim.runs(file));
+        let starts_alone = self.name.is_none() && !files.iter().any(|file| candidate.runs(file));
         if zone.is_empty() || starts_alone {
             zone.clone_from(&self.zone);
         }
-        let holder = files.iter().find(|file| file.version != *version && claim.runs(file));
-        let holder = holder.or_else(|| unedited.iter().find(|it| !claim.has_moved(it))).cloned();
+        let holder = files.iter().find(|file| file.version != *version && candidate.runs(file));
+        let holder =
+            holder.or_else(|| unedited.iter().find(|it| !candidate.has_moved(it))).cloned();
         Ok(Standing { name, version: *version, zone: zone.clone(), changes: *changes, holder })
     }
 

@@ -10,10 +10,10 @@ use prost::Name;
 use proto::steadfast::api::v1 as own;
 
 use super::connect::Server;
+use super::context::remark;
 use super::error::{CommandError, Result};
 use super::page::{Style, printable};
 use super::print::{json, table};
-use super::session::remark;
 use crate::config::TextOrJson;
 use crate::config::access_command::{Access, AccessCommand, Purpose, RoleOf};
 

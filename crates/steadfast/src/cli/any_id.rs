@@ -3,9 +3,9 @@
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use proto::steadfast::api::v1::{EventOutcome, FindWorkRequest, FoundWork, WorkKind};
 
+use super::context::{Context, remark};
 use super::error::{CommandError, Result, user_error};
 use super::page::printable;
-use super::session::{Session, remark};
 use super::temporal::Target;
 use super::{event, find};
 
@@ -16,8 +16,8 @@ const NAMED_MAX: usize = 3;
 /// How many pages are searched for them. A mistyped id must not scan all data.
 const PAGES_MAX: usize = 5;
 
-fn request(session: &Session<'_>, id: &str, is_exact: bool) -> FindWorkRequest {
-    let namespace = session.namespace.clone();
+fn request(context: &Context<'_>, id: &str, is_exact: bool) -> FindWorkRequest {
+    let namespace = context.namespace.clone();
     FindWorkRequest { namespace, text: id.to_owned(), is_exact, ..Default::default() }
 }
 
@@ -25,13 +25,13 @@ fn request(session: &Session<'_>, id: &str, is_exact: bool) -> FindWorkRequest {
 ///
 /// # Errors
 /// Several things have it, or one that the server does not explain. The text has their commands.
-pub(super) async fn target(session: &Session<'_>, id: &str) -> Result<Option<Target>> {
-let mut found = match session.call(request(session, id, true)).await {
-Err(error) if error.refuses_search() => return Ok(None),
-answer => answer?.found,
-};
+pub(super) async fn target(context: &Context<'_>, id: &str) -> Result<Option<Target>> {
+    let mut found = match context.call(request(context, id, true)).await {
+        Err(error) if error.refuses_search() => return Ok(None),
+        answer => answer?.found,
+    };
     // A task queue often has the name of what runs on it.
-    if found.iter().any(|it| explainable(session, it).is_some()) {
+    if found.iter().any(|it| explainable(context, it).is_some()) {
         found.retain(|it| !matches!(it.kind(), WorkKind::TaskQueue | WorkKind::EventName));
     }
     // So does a job queue, and its explanation covers its schedulers.
@@ -40,7 +40,7 @@ answer => answer?.found,
     if let [only] = found.as_slice()
         && only.kind() == WorkKind::Event
     {
-        let event = event::describe(session, &only.id).await?;
+        let event = event::describe(context, &only.id).await?;
         found = event.outcomes.iter().filter_map(receiver).collect();
         if found.is_empty() {
             let outcomes = event::outcomes(&event).replace('\n', "; ");
@@ -50,19 +50,19 @@ answer => answer?.found,
     }
     match found.as_slice() {
         [] => Ok(None),
-        [only] => the_only(session, only).map(Some),
-        several => Err(CommandError::User(printable(&heading) + &listed(session, several))),
+        [only] => the_only(context, only).map(Some),
+        several => Err(CommandError::User(printable(&heading) + &listed(context, several))),
     }
 }
 
 /// An explanation begins with "it", so a remark says what that is.
-fn the_only(session: &Session<'_>, found: &FoundWork) -> Result<Target> {
+fn the_only(context: &Context<'_>, found: &FoundWork) -> Result<Target> {
     let what = printable(&described(found));
-    let Some(target) = explainable(session, found) else {
-        let see = find::command(session, found).map(|it| format!("; see {it}"));
+    let Some(target) = explainable(context, found) else {
+        let see = find::command(context, found).map(|it| format!("; see {it}"));
         return Err(user_error!("this is {what}{}", see.unwrap_or_default()));
     };
-    if !session.is_json {
+    if !context.is_json {
         remark(&format!("About {what}:\n"));
     }
     Ok(target)
@@ -79,8 +79,8 @@ fn receiver(outcome: &EventOutcome) -> Option<FoundWork> {
     (!id.is_empty()).then_some(found)
 }
 
-fn explainable(session: &Session<'_>, found: &FoundWork) -> Option<Target> {
-    let (id, job_queue, place) = (found.id.clone(), found.job_queue.clone(), session.place.clone());
+fn explainable(context: &Context<'_>, found: &FoundWork) -> Option<Target> {
+    let (id, job_queue, place) = (found.id.clone(), found.job_queue.clone(), context.place.clone());
     Some(match found.kind() {
         WorkKind::Workflow => Target { workflow_id: id, run_id: found.run_id.clone(), ..place },
         WorkKind::Activity => Target { activity_id: id, ..place },
@@ -107,9 +107,9 @@ fn described(found: &FoundWork) -> String {
     }
 }
 
-fn listed(session: &Session<'_>, found: &[FoundWork]) -> String {
+fn listed(context: &Context<'_>, found: &[FoundWork]) -> String {
     let line = |found: &FoundWork| {
-        let command = find::command(session, found);
+        let command = find::command(context, found);
         format!("\n  {}", command.unwrap_or_else(|| printable(&described(found))))
     };
     let more = found.len().checked_sub(LISTED_MAX).filter(|more| *more > 0);
@@ -118,10 +118,10 @@ fn listed(session: &Session<'_>, found: &[FoundWork]) -> String {
 }
 
 /// Names what has this text as a part of its id, in any letter case.
-pub(super) async fn similar(session: &Session<'_>, id: &str) -> Option<String> {
-    let mut request = request(session, id, false);
+pub(super) async fn similar(context: &Context<'_>, id: &str) -> Option<String> {
+    let mut request = request(context, id, false);
     for _ in 0..PAGES_MAX {
-        let page = session.client.call(request.clone()).await.ok()?;
+        let page = context.client.call(request.clone()).await.ok()?;
         if !page.found.is_empty() {
             let names = Vec::from_iter(page.found.iter().take(NAMED_MAX).map(described));
             return Some(format!("did you mean {}?", names.join(" or ")));

@@ -7,9 +7,9 @@ use proto::steadfast::api::v1::{AuditEntry, AuditOutcome, ListAuditEntriesReques
 use ui::AuditFormat;
 
 use super::connect::Server;
+use super::context::{print, remark};
 use super::error::Result;
 use super::page::{Style, printable};
-use super::session::{print, remark};
 use super::words::{of_wire, to_wire};
 use crate::config::audit::{Audit, Outcome, Output};
 

@@ -7,12 +7,12 @@ use proto::steadfast::api::v1::{
 };
 use serde::Deserialize;
 
+use super::context::{Context, remark};
 use super::data::Given;
 use super::error::Result;
 use super::function::status_word;
 use super::json::{self, Json, given, object};
 use super::listing::{Item, Listing};
-use super::session::{Session, remark};
 use super::table::Column::{self, Cut, Whole};
 use super::table::fields;
 use super::words::{counted, of_wire, rfc_3339, to_wire, word};
@@ -20,18 +20,18 @@ use crate::config::event_command::{EventCommand, ListEvents, SendEvent};
 
 const PAGE_MAX: usize = 100;
 
-pub(super) async fn event(session: &Session<'_>, asked: &EventCommand) -> Result<()> {
+pub(super) async fn event(context: &Context<'_>, asked: &EventCommand) -> Result<()> {
     match asked {
-        EventCommand::Send(asked) => send(session, asked).await,
-        EventCommand::List(asked) => list(session, asked).await,
+        EventCommand::Send(asked) => send(context, asked).await,
+        EventCommand::List(asked) => list(context, asked).await,
         EventCommand::Show { id } => {
-            let event = describe(session, id).await?;
-            session.answer(&event.json(session), &text(session, &event))
+            let event = describe(context, id).await?;
+            context.answer(&event.json(context), &text(context, &event))
         }
     }
 }
 
-async fn send(session: &Session<'_>, asked: &SendEvent) -> Result<()> {
+async fn send(context: &Context<'_>, asked: &SendEvent) -> Result<()> {
     let data = Given::read(&asked.data)?;
     let json = match (&asked.name, &data) {
         (None, Some(whole)) => whole_events(whole)?,
@@ -41,9 +41,9 @@ async fn send(session: &Session<'_>, asked: &SendEvent) -> Result<()> {
         }
     };
     let request =
-        SendEventsRequest { namespace: session.namespace.clone(), json, ..Default::default() };
+        SendEventsRequest { namespace: context.namespace.clone(), json, ..Default::default() };
     let SendEventsResponse { ids, dropped_fields, failing_rules, .. } =
-        session.call(request).await?;
+        context.call(request).await?;
     if !failing_rules.is_empty() {
         remark(&format!(
             "An event lacks a part of the workflow id of these rules: {failing_rules:?}\n"
@@ -59,7 +59,7 @@ async fn send(session: &Session<'_>, asked: &SendEvent) -> Result<()> {
         ([id], None) => format!("Sent the event {id}, without data."),
         _ => format!("Sent {}.", counted(ids.len(), "event")),
     };
-    session.confirm(&object! { "ids": ids }, &sentence)
+    context.confirm(&object! { "ids": ids }, &sentence)
 }
 
 /// One event, a list of them, or one in each line.
@@ -71,10 +71,10 @@ fn whole_events(given: &Given) -> Result<String> {
     })
 }
 
-async fn list(session: &Session<'_>, asked: &ListEvents) -> Result<()> {
+async fn list(context: &Context<'_>, asked: &ListEvents) -> Result<()> {
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
     let mut request = ListEventsRequest {
-        namespace: session.namespace.clone(),
+        namespace: context.namespace.clone(),
         name: text(&asked.name),
         contains: asked.sought.clone().unwrap_or_else(|| text(&asked.text)),
         condition: text(&asked.condition),
@@ -82,13 +82,13 @@ async fn list(session: &Session<'_>, asked: &ListEvents) -> Result<()> {
         received_after: asked.after.map(to_wire),
         received_before: asked.before.map(to_wire),
         includes_internal: asked.internal,
-        includes_large: session.is_json,
+        includes_large: context.is_json,
         ..Default::default()
     };
-    let mut listing = Listing::new(session, asked.limit);
+    let mut listing = Listing::new(context, asked.limit);
     loop {
         request.page_size = listing.wanted().min(PAGE_MAX) as i32;
-        let page = session.call(request.clone()).await?;
+        let page = context.call(request.clone()).await?;
         listing.add(&page.events)?;
         if page.next_before.is_none() || listing.wanted() == 0 {
             return listing.end(page.next_before.is_some(), "No event matches.");
@@ -98,9 +98,9 @@ async fn list(session: &Session<'_>, asked: &ListEvents) -> Result<()> {
     }
 }
 
-pub(super) async fn describe(session: &Session<'_>, id: &str) -> Result<Event> {
-    let request = DescribeEventRequest { namespace: session.namespace.clone(), id: id.to_owned() };
-    Ok(session.call(request).await?.event.unwrap_or_default())
+pub(super) async fn describe(context: &Context<'_>, id: &str) -> Result<Event> {
+    let request = DescribeEventRequest { namespace: context.namespace.clone(), id: id.to_owned() };
+    Ok(context.call(request).await?.event.unwrap_or_default())
 }
 
 /// The parts of an event's JSON that the commands print on their own.
@@ -118,17 +118,17 @@ impl Item for Event {
     const COLUMNS: &'static [Column] =
         &[Whole("ID"), Whole("TIME"), Cut("NAME"), Cut("DATA"), Cut("OUTCOME")];
 
-    fn cells(&self, session: &Session<'_>) -> Vec<String> {
+    fn cells(&self, context: &Context<'_>) -> Vec<String> {
         let data = match parts(self).data {
             Some(data) => json::in_one_line(&text::cut(data.get(), 1000)),
             None => format!("({})", text::size(self.size.unsigned_abs())),
         };
         let outcomes = Vec::from_iter(self.outcomes.iter().map(in_short)).join(", ");
-        let time = session.short_time(of_wire(self.receive_time));
+        let time = context.short_time(of_wire(self.receive_time));
         vec![self.id.clone(), time, self.name.clone(), data, outcomes]
     }
 
-    fn json(&self, _: &Session<'_>) -> Json {
+    fn json(&self, _: &Context<'_>) -> Json {
         let outcome = |it: &EventOutcome| {
             object! {
                 "kind": word(it.kind().as_str_name(), "KIND_"), "function": given(&it.function_id),
@@ -182,7 +182,7 @@ pub(super) fn outcomes(event: &Event) -> String {
     lines.join("\n")
 }
 
-fn text(session: &Session<'_>, event: &Event) -> String {
+fn text(context: &Context<'_>, event: &Event) -> String {
     let unknown = match event.unknown_fields.join(", ") {
         names if names.is_empty() => names,
         names => format!("{names}: no SDK reads this. The payload belongs in `data`."),
@@ -190,11 +190,11 @@ fn text(session: &Session<'_>, event: &Event) -> String {
     let all = [
         ("Event", event.id.clone()),
         ("Name", event.name.clone()),
-        ("Received", session.time(of_wire(event.receive_time))),
+        ("Received", context.time(of_wire(event.receive_time))),
         ("Sender", event.sender.clone()),
         ("Outcomes", outcomes(event)),
         ("Unknown", unknown),
         ("JSON", json::indented(&event.json)),
     ];
-    fields(&all, session.style)
+    fields(&all, context.style)
 }

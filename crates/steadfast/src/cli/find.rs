@@ -2,26 +2,26 @@
 
 use proto::steadfast::api::v1::{FindWorkRequest, FoundWork, WorkKind};
 
+use super::context::Context;
 use super::error::Result;
 use super::json::{Json, given, object};
 use super::listing::{Item, Listing};
-use super::session::Session;
 use super::table::Column::{self, Cut, Whole};
 use super::temporal;
 use super::words::{of_wire, rfc_3339, word};
 use crate::config::work::{Find, FoundKind};
 
-pub(super) async fn find(session: &Session<'_>, asked: &Find) -> Result<()> {
+pub(super) async fn find(context: &Context<'_>, asked: &Find) -> Result<()> {
     let mut request = FindWorkRequest {
-        namespace: session.namespace.clone(),
+        namespace: context.namespace.clone(),
         text: asked.text.clone(),
         is_exact: asked.exact,
         kinds: asked.kinds.iter().map(|kind| on_the_wire(*kind).into()).collect(),
         ..Default::default()
     };
-    let mut listing = Listing::new(session, asked.limit);
+    let mut listing = Listing::new(context, asked.limit);
     loop {
-        let page = session.call(request.clone()).await?;
+        let page = context.call(request.clone()).await?;
         listing.add(&page.found)?;
         if page.next_page_token.is_empty() || listing.wanted() == 0 {
             let none = "No id matches. To search in data, see --text of job list, event list and function runs.";
@@ -53,21 +53,21 @@ pub(super) fn kind_word(kind: WorkKind) -> String {
 }
 
 /// The command that explains it, or else shows it.
-pub(super) fn command(session: &Session<'_>, found: &FoundWork) -> Option<String> {
+pub(super) fn command(context: &Context<'_>, found: &FoundWork) -> Option<String> {
     let (id, queue) = (found.id.as_str(), found.job_queue.as_str());
-    let why = |flags: &[(&str, &str)]| session.command("why", &[], flags);
+    let why = |flags: &[(&str, &str)]| context.command("why", &[], flags);
     match found.kind() {
-        WorkKind::Workflow => session.command("why", &[id], &[]),
+        WorkKind::Workflow => context.command("why", &[id], &[]),
         WorkKind::Activity => why(&[("--activity-id", id)]),
         WorkKind::Schedule => why(&[("--schedule-id", id)]),
         WorkKind::Job => why(&[("--job-queue", queue), ("--job-id", id)]),
         WorkKind::JobQueue => why(&[("--job-queue", id)]),
         WorkKind::Function => why(&[("--function-id", id)]),
         WorkKind::FunctionRun => why(&[("--function-run", id)]),
-        WorkKind::JobScheduler => session.command("job schedulers", &[queue], &[]),
-        WorkKind::Event => session.command("event show", &[id], &[]),
-        WorkKind::EventName => session.command("event list", &[], &[("--name", id)]),
-        WorkKind::TaskQueue => temporal::describe_task_queue(id, &session.place),
+        WorkKind::JobScheduler => context.command("job schedulers", &[queue], &[]),
+        WorkKind::Event => context.command("event show", &[id], &[]),
+        WorkKind::EventName => context.command("event list", &[], &[("--name", id)]),
+        WorkKind::TaskQueue => temporal::describe_task_queue(id, &context.place),
         WorkKind::Unspecified => None,
     }
 }
@@ -76,20 +76,20 @@ impl Item for FoundWork {
     const COLUMNS: &'static [Column] =
         &[Whole("KIND"), Whole("ID"), Whole("QUEUE"), Whole("STATE"), Cut("NAME"), Cut("CREATED")];
 
-    fn cells(&self, session: &Session<'_>) -> Vec<String> {
+    fn cells(&self, context: &Context<'_>) -> Vec<String> {
         let Self { id, own_id, job_queue, state, name, .. } = self.clone();
         let name = if own_id.is_empty() { name } else { format!("{own_id} ({name})") };
-        let time = session.short_time(of_wire(self.create_time));
+        let time = context.short_time(of_wire(self.create_time));
         vec![kind_word(self.kind()), id, job_queue, state, name, time]
     }
 
-    fn json(&self, session: &Session<'_>) -> Json {
+    fn json(&self, context: &Context<'_>) -> Json {
         object! {
             "kind": kind_word(self.kind()), "id": self.id, "runId": given(&self.run_id),
             "ownId": given(&self.own_id), "queue": given(&self.job_queue),
             "name": given(&self.name), "state": given(&self.state),
             "createdAt": rfc_3339(of_wire(self.create_time)), "isExact": self.is_exact,
-            "command": command(session, self),
+            "command": command(context, self),
         }
     }
 }

@@ -6,10 +6,10 @@ use std::mem::take;
 use proto::steadfast::api::v1::SearchProgress;
 
 use super::bar::Bar;
+use super::context::{Context, print, remark};
 use super::error::Result;
 use super::json::{self, Json};
 use super::page::printable;
-use super::session::{Session, print, remark};
 use super::table::{Column, Table};
 use super::words::{number, of_wire};
 use crate::config::calling::Limit;
@@ -23,13 +23,13 @@ const MEASURED: usize = 1000;
 pub(super) trait Item {
     const COLUMNS: &'static [Column];
 
-    fn cells(&self, session: &Session<'_>) -> Vec<String>;
+    fn cells(&self, context: &Context<'_>) -> Vec<String>;
 
-    fn json(&self, session: &Session<'_>) -> Json;
+    fn json(&self, context: &Context<'_>) -> Json;
 }
 
 pub(super) struct Listing<'s> {
-    session: &'s Session<'s>,
+    context: &'s Context<'s>,
     limit: Option<usize>,
     /// Whether the user must be told that the list has a limit.
     is_limit_default: bool,
@@ -45,10 +45,10 @@ pub(super) struct Listing<'s> {
 }
 
 impl<'s> Listing<'s> {
-    pub(super) fn new(session: &'s Session<'s>, Limit { limit }: Limit) -> Self {
+    pub(super) fn new(context: &'s Context<'s>, Limit { limit }: Limit) -> Self {
         Self {
-            session,
-            limit: limit.or((!session.is_json).then_some(TEXT_LIMIT)).filter(|limit| *limit > 0),
+            context,
+            limit: limit.or((!context.is_json).then_some(TEXT_LIMIT)).filter(|limit| *limit > 0),
             is_limit_default: limit.is_none(),
             count: 0,
             examined: 0,
@@ -58,13 +58,13 @@ impl<'s> Listing<'s> {
             columns: &[],
             table: None,
             // On one screen, the bar would overwrite the last line of the JSON, which still lacks its comma.
-            bar: if session.is_json && stdout().is_terminal() { Bar::hidden() } else { Bar::new() },
+            bar: if context.is_json && stdout().is_terminal() { Bar::hidden() } else { Bar::new() },
         }
     }
 
     /// Prints all items. `if_empty` is the sentence for people if there are none.
-    pub(super) fn of<I: Item>(session: &'s Session<'s>, items: &[I], if_empty: &str) -> Result<()> {
-        let mut listing = Self::new(session, Limit { limit: Some(0) });
+    pub(super) fn of<I: Item>(context: &'s Context<'s>, items: &[I], if_empty: &str) -> Result<()> {
+        let mut listing = Self::new(context, Limit { limit: Some(0) });
         listing.add(items)?;
         listing.end(false, if_empty)
     }
@@ -84,11 +84,11 @@ impl<'s> Listing<'s> {
         self.has_more |= items.len() > self.wanted();
         let mut text = String::new();
         for item in items.iter().take(self.wanted()) {
-            if self.session.is_json {
+            if self.context.is_json {
                 text += if self.count == 0 { "[\n" } else { ",\n" };
-                text += &json::in_one_line(item.json(self.session).get());
+                text += &json::in_one_line(item.json(self.context).get());
             } else {
-                self.rows.push(item.cells(self.session));
+                self.rows.push(item.cells(self.context));
             }
             self.count += 1;
         }
@@ -109,7 +109,7 @@ impl<'s> Listing<'s> {
 
     /// Shows how far a search has got. `examined` counts all its calls, and `held` what it has found but not added.
     pub(super) fn searching(&self, progress: SearchProgress, held: usize) {
-        let reached = match self.session.short_time(of_wire(progress.reached_time)) {
+        let reached = match self.context.short_time(of_wire(progress.reached_time)) {
             time if time.is_empty() => time,
             time => format!(", back to {time}"),
         };
@@ -120,7 +120,7 @@ impl<'s> Listing<'s> {
     /// `has_more` says whether the server has further pages.
     pub(super) fn end(mut self, has_more: bool, if_empty: &str) -> Result<()> {
         self.bar = Bar::hidden();
-        let text = match (self.session.is_json, self.count) {
+        let text = match (self.context.is_json, self.count) {
             (true, 0) => "[]\n".to_owned(),
             (true, _) => "\n]\n".to_owned(),
             (false, 0) => format!("{}\n", printable(if_empty)),
@@ -137,7 +137,7 @@ impl<'s> Listing<'s> {
         let (rows, mut text) = (take(&mut self.rows), String::new());
         let table = self.table.get_or_insert_with(|| {
             let table = Table::new(self.columns, &rows, has_more);
-            text = table.heading(self.session.style);
+            text = table.heading(self.context.style);
             table
         });
         text.extend(rows.iter().map(|row| table.line(row)));

@@ -20,10 +20,10 @@ use uuid::Uuid;
 
 use super::NEEDS_ATTENTION;
 use super::bar::Bar;
+use super::context::{Context, print, remark};
 use super::error::{CommandError, Result, user_error};
 use super::json::{Json, given, object};
 use super::page::printable;
-use super::session::{Session, print, remark};
 use super::table::Column::{Cut, Whole};
 use super::table::table;
 use super::words::{counted, number, of_wire, rfc_3339, word};
@@ -94,8 +94,8 @@ impl Report {
         Ok(Self { verb, count, done: count - failed, failed, failures, ..Self::default() })
     }
 
-    pub(super) fn print(&self, session: &Session<'_>) -> Result<ExitCode> {
-        session.answer(&self.json(), &self.text(session))?;
+    pub(super) fn print(&self, context: &Context<'_>) -> Result<ExitCode> {
+        context.answer(&self.json(), &self.text(context))?;
         let is_whole = self.failed == 0 && self.state != State::Stopped;
         Ok(if is_whole { ExitCode::SUCCESS } else { ExitCode::from(NEEDS_ATTENTION) })
     }
@@ -124,11 +124,11 @@ impl Report {
         }
     }
 
-    fn text(&self, session: &Session<'_>) -> String {
+    fn text(&self, context: &Context<'_>) -> String {
         let (past, _, noun) = forms(self.verb);
         let mut text = match self.state {
             State::DryRun => return "This was a dry run: nothing has changed.\n".to_owned(),
-            State::Running => return going_on(session, &self.id),
+            State::Running => return going_on(context, &self.id),
             State::Done if self.count == 0 => format!("No {noun} matches."),
             State::Done => format!("{past} {}.", counted(self.done, noun)),
             State::Stopped => {
@@ -167,22 +167,22 @@ fn forms(verb: Verb) -> (&'static str, &'static str, &'static str) {
     }
 }
 
-fn going_on(session: &Session<'_>, id: &str) -> String {
-    let command = |name| session.command(name, &[id], &[]).unwrap_or_default();
+fn going_on(context: &Context<'_>, id: &str) -> String {
+    let command = |name| context.command(name, &[id], &[]).unwrap_or_default();
     let (watch, stop) = (command("batch watch"), command("batch stop"));
     format!("The action goes on in the server.\n  To watch it: {watch}\n  To stop it:  {stop}\n")
 }
 
 /// `scope` says where the targets are, such as "of the queue mail".
 pub(super) async fn act(
-    session: &Session<'_>,
+    context: &Context<'_>,
     action: BulkAction,
     many: &Many,
     scope: &str,
 ) -> Result<ExitCode> {
     let verb = action.verb();
     let PreviewBulkActionResponse { count, sample, snapshot, left_out_count, .. } =
-        preview(session, &action).await?;
+        preview(context, &action).await?;
     if left_out_count > 0 {
         let runs = counted(left_out_count, "run");
         remark(&format!(
@@ -191,17 +191,17 @@ pub(super) async fn act(
     }
     let mut report = Report { verb, count, sample, ..Report::default() };
     let needs_consent = !many.yes && !many.dry_run && action.ids.is_empty();
-    let shown = shown(session, &report, scope);
-    if count > 0 && !session.is_json {
+    let shown = shown(context, &report, scope);
+    if count > 0 && !context.is_json {
         print(&shown)?;
     } else if count > 0 && needs_consent {
         remark(&shown);
     }
-    if many.dry_run && (count > 0 || session.is_json) {
+    if many.dry_run && (count > 0 || context.is_json) {
         report.state = State::DryRun;
     }
     if many.dry_run || count == 0 {
-        return report.print(session);
+        return report.print(context);
     }
     if needs_consent {
         ask(&format!("{} {}", infinitive(verb), counted(count, forms(verb).2)))?;
@@ -210,23 +210,23 @@ pub(super) async fn act(
     // From here on, Ctrl-C must not end the command without a word.
     let interrupts = interrupts()?;
     let start = StartBulkActionRequest {
-        namespace: session.namespace.clone(),
+        namespace: context.namespace.clone(),
         job_id: report.id.clone(),
         action: Some(action),
         snapshot,
         reason: many.reason.clone().unwrap_or_default(),
     };
-    session.call(start).await?;
+    context.call(start).await?;
     report.state = State::Running;
-    if many.no_wait { report.print(session) } else { watch(session, report, interrupts).await }
+    if many.no_wait { report.print(context) } else { watch(context, report, interrupts).await }
 }
 
-async fn preview(session: &Session<'_>, action: &BulkAction) -> Result<PreviewBulkActionResponse> {
+async fn preview(context: &Context<'_>, action: &BulkAction) -> Result<PreviewBulkActionResponse> {
     let (bar, mut next_page_token) = (Bar::new(), Default::default());
     loop {
-        let (namespace, action) = (session.namespace.clone(), Some(action.clone()));
+        let (namespace, action) = (context.namespace.clone(), Some(action.clone()));
         let page =
-            session.call(PreviewBulkActionRequest { namespace, action, next_page_token }).await?;
+            context.call(PreviewBulkActionRequest { namespace, action, next_page_token }).await?;
         if page.next_page_token.is_empty() {
             return Ok(page);
         }
@@ -238,9 +238,9 @@ async fn preview(session: &Session<'_>, action: &BulkAction) -> Result<PreviewBu
 }
 
 /// The count and the sample.
-fn shown(session: &Session<'_>, report: &Report, scope: &str) -> String {
+fn shown(context: &Context<'_>, report: &Report, scope: &str) -> String {
     let row = |target: &BulkTarget| {
-        let time = session.short_time(of_wire(target.time));
+        let time = context.short_time(of_wire(target.time));
         vec![target.id.clone(), time, target.name.clone(), target.error.clone()]
     };
     let rows = Vec::from_iter(report.sample.iter().map(row));
@@ -252,7 +252,7 @@ fn shown(session: &Session<'_>, report: &Report, scope: &str) -> String {
         _ => "match",
     };
     let sentence = printable(&format!("{targets} {scope} {ending}:"));
-    format!("{sentence}\n{}", table(columns, &rows, session.style))
+    format!("{sentence}\n{}", table(columns, &rows, context.style))
 }
 
 /// `what` is such as "retry 3 jobs".
@@ -274,23 +274,23 @@ fn interrupts() -> Result<Signal> {
 }
 
 async fn watch(
-    session: &Session<'_>,
+    context: &Context<'_>,
     mut report: Report,
     mut interrupts: Signal,
 ) -> Result<ExitCode> {
     let id = report.id.clone();
     tokio::select! {
-        followed = follow(session, &mut report) => followed?,
+        followed = follow(context, &mut report) => followed?,
         _ = interrupts.recv() => {
-            remark(&format!("\n{}", going_on(session, &id)));
+            remark(&format!("\n{}", going_on(context, &id)));
             return Ok(ExitCode::from(INTERRUPTED));
         }
     }
-    report.print(session)
+    report.print(context)
 }
 
 /// Waits for the end, and completes the report.
-async fn follow(session: &Session<'_>, report: &mut Report) -> Result<()> {
+async fn follow(context: &Context<'_>, report: &mut Report) -> Result<()> {
     let bar = Bar::new();
     let mut backoff = BACKOFF;
     while report.state == State::Running {
@@ -298,7 +298,7 @@ async fn follow(session: &Session<'_>, report: &mut Report) -> Result<()> {
         let doing = forms(report.verb).1;
         bar.count(doing, report.done + report.failed, report.count, &failed.unwrap_or_default());
         backoff.sleep().await;
-        let found = describe(session, &report.id).await?;
+        let found = describe(context, &report.id).await?;
         (report.done, report.failed) =
             (found.complete_operation_count, found.failure_operation_count);
         report.count = report.count.max(found.total_operation_count);
@@ -310,66 +310,66 @@ async fn follow(session: &Session<'_>, report: &mut Report) -> Result<()> {
     }
     // A batch operation on workflows has no such details.
     if report.verb != Verb::Unspecified {
-        let details = session.call(details_of(session, &report.id)).await?;
+        let details = context.call(details_of(context, &report.id)).await?;
         (report.skipped, report.failures) = (details.skipped_count, details.failures);
         report.stop_reason = details.stop_reason;
     }
     Ok(())
 }
 
-fn details_of(session: &Session<'_>, id: &str) -> DescribeBulkActionRequest {
-    DescribeBulkActionRequest { namespace: session.namespace.clone(), job_id: id.to_owned() }
+fn details_of(context: &Context<'_>, id: &str) -> DescribeBulkActionRequest {
+    DescribeBulkActionRequest { namespace: context.namespace.clone(), job_id: id.to_owned() }
 }
 
-async fn describe(session: &Session<'_>, id: &str) -> Result<DescribeBatchOperationResponse> {
-    let (began, namespace) = (Instant::now(), session.namespace.clone());
+async fn describe(context: &Context<'_>, id: &str) -> Result<DescribeBatchOperationResponse> {
+    let (began, namespace) = (Instant::now(), context.namespace.clone());
     let request = DescribeBatchOperationRequest { namespace, job_id: id.to_owned() };
     loop {
-        match session.client.call(request.clone()).await {
+        match context.client.call(request.clone()).await {
             Ok(found) => return Ok(found),
             Err(status) if client::is_answer(&status) => {
-                return Err(refusal(session, id, &status).await);
+                return Err(refusal(context, id, &status).await);
             }
             Err(_) if began.elapsed() < OUTAGE_TIMEOUT => tokio::time::sleep(BACKOFF.max()).await,
             Err(status) => {
-                let watch = session.command("batch watch", &[id], &[]).unwrap_or_default();
-                let cause = session.refusal(&status).await;
+                let watch = context.command("batch watch", &[id], &[]).unwrap_or_default();
+                let cause = context.refusal(&status).await;
                 return Err(user_error!("{cause}; when it is back, see {watch}"));
             }
         }
     }
 }
 
-async fn refusal(session: &Session<'_>, id: &str, status: &Status) -> CommandError {
-    match session.refusal(status).await {
+async fn refusal(context: &Context<'_>, id: &str, status: &Status) -> CommandError {
+    match context.refusal(status).await {
         CommandError::Call { code: Code::NotFound, text }
             if printable(&text) == status.message() =>
         {
-            user_error!("there is no action {id} in the namespace {}", session.namespace)
+            user_error!("there is no action {id} in the namespace {}", context.namespace)
         }
         error => error,
     }
 }
 
 /// `steadfast batch`.
-pub(super) async fn batch(session: &Session<'_>, asked: &BatchCommand) -> Result<ExitCode> {
+pub(super) async fn batch(context: &Context<'_>, asked: &BatchCommand) -> Result<ExitCode> {
     let (BatchCommand::Watch { id } | BatchCommand::Stop { id }) = asked;
-    let is_running = describe(session, id).await?.state() == BatchOperationState::Running;
-    let details = session.client.call(details_of(session, id)).await.ok();
+    let is_running = describe(context, id).await?.state() == BatchOperationState::Running;
+    let details = context.client.call(details_of(context, id)).await.ok();
     let verb = details.and_then(|it| it.action).map(|action| action.verb()).unwrap_or_default();
     let mut report = Report { verb, id: id.clone(), state: State::Running, ..Report::default() };
     if matches!(asked, BatchCommand::Watch { .. }) {
-        return watch(session, report, interrupts()?).await;
+        return watch(context, report, interrupts()?).await;
     }
     if is_running {
         let stop = StopBatchOperationRequest {
-            namespace: session.namespace.clone(),
+            namespace: context.namespace.clone(),
             job_id: id.clone(),
             reason: "steadfast batch stop".to_owned(),
             identity: "steadfast".to_owned(),
         };
-        session.call(stop).await?;
+        context.call(stop).await?;
     }
-    follow(session, &mut report).await?;
-    report.print(session).map(|_| ExitCode::SUCCESS)
+    follow(context, &mut report).await?;
+    report.print(context).map(|_| ExitCode::SUCCESS)
 }

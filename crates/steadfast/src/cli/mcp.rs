@@ -9,8 +9,8 @@ use client::{BoxFuture, Client, Method, Transport};
 use tokio::sync::Mutex;
 
 use super::connect::{connect, failure};
+use super::context::remark;
 use super::error::{CommandError, Result};
-use super::session::remark;
 use crate::config::{Mcp, Remote};
 
 pub(super) async fn serve(flags: &Mcp) -> Result<()> {

@@ -11,6 +11,7 @@ mod audit;
 mod bar;
 mod cold;
 mod connect;
+mod context;
 mod cron;
 mod data;
 mod doctor;
@@ -33,7 +34,6 @@ mod quota;
 mod retention;
 mod runbook;
 mod schedule;
-mod session;
 mod site;
 mod status;
 mod summary;
@@ -49,8 +49,8 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 
+use self::context::Context;
 use self::error::{CommandError, Result};
-use self::session::Session;
 use crate::config::work::Work;
 use crate::config::{AlertsCommand, Command, CommandLine, Tool, explain, short_help};
 use crate::run;
@@ -173,20 +173,20 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode)> {
 
 /// These commands print as they go.
 async fn work(asked: &Work, style: page::Style) -> Result<ExitCode> {
-    let session = &Session::open(asked.calling(), style).await?;
+    let context = &Context::open(asked.calling(), style).await?;
     let succeeded = |()| ExitCode::SUCCESS;
     match asked {
-        Work::Status(asked) => status::status(session, asked).await,
-        Work::Why(asked) => why::why(session, asked).await,
-        Work::Find(asked) => find::find(session, asked).await.map(succeeded),
-        Work::Job(asked) => job::job(session, &asked.command).await,
-        Work::Event(asked) => event::event(session, &asked.command).await.map(succeeded),
-        Work::Function(asked) => function::function(session, &asked.command).await,
-        Work::Schedule(asked) => schedule::schedule(session, &asked.command).await,
+        Work::Status(asked) => status::status(context, asked).await,
+        Work::Why(asked) => why::why(context, asked).await,
+        Work::Find(asked) => find::find(context, asked).await.map(succeeded),
+        Work::Job(asked) => job::job(context, &asked.command).await,
+        Work::Event(asked) => event::event(context, &asked.command).await.map(succeeded),
+        Work::Function(asked) => function::function(context, &asked.command).await,
+        Work::Schedule(asked) => schedule::schedule(context, &asked.command).await,
         Work::Retention(asked) => {
-            retention::retention(session, &asked.command).await.map(succeeded)
+            retention::retention(context, &asked.command).await.map(succeeded)
         }
-        Work::Batch(asked) => many::batch(session, &asked.command).await,
+        Work::Batch(asked) => many::batch(context, &asked.command).await,
     }
 }
 

@@ -10,8 +10,8 @@ use transfer::{MoveError, Place, backup, export, temporal};
 
 use super::bar::Bar;
 use super::connect::{connect_with_hint, failure};
+use super::context::remark;
 use super::json::{Json, document, object};
-use super::session::remark;
 use super::summary;
 use crate::config::moving::{Backup, Export, Import, Moving, Restore, StoreFlags};
 use crate::config::{FlagError, TextOrJson};

@@ -10,72 +10,72 @@ use proto::temporal::api::namespace::v1::NamespaceConfig;
 use proto::temporal::api::workflowservice::v1::{DescribeNamespaceRequest, UpdateNamespaceRequest};
 use text::duration::precise;
 
+use super::context::Context;
 use super::error::{CommandError, Result, user_error};
 use super::json::object;
 use super::many::ask;
 use super::page::printable;
-use super::session::Session;
 use super::words::{counted, of_wire, rfc_3339};
 use crate::config::retention_command::RetentionCommand;
 
-pub(super) async fn retention(session: &Session<'_>, command: &RetentionCommand) -> Result<()> {
+pub(super) async fn retention(context: &Context<'_>, command: &RetentionCommand) -> Result<()> {
     let ending = |audit_log, apply| {
-        let namespace = if audit_log { String::new() } else { session.namespace.clone() };
+        let namespace = if audit_log { String::new() } else { context.namespace.clone() };
         EndGracePeriodRequest { namespace, audit_log, apply }
     };
     match *command {
-        RetentionCommand::Show => show(session).await,
+        RetentionCommand::Show => show(context).await,
         RetentionCommand::Set { span, now, yes } => {
             if now && !yes {
-                ask_to_delete(session, span).await?;
+                ask_to_delete(context, span).await?;
             }
-            set(session, span).await?;
+            set(context, span).await?;
             if now {
-                session.call(ending(false, true)).await?;
+                context.call(ending(false, true)).await?;
             }
-            show(session).await
+            show(context).await
         }
-        RetentionCommand::Undo { audit_log } => end(session, ending(audit_log, false)).await,
+        RetentionCommand::Undo { audit_log } => end(context, ending(audit_log, false)).await,
         RetentionCommand::Apply { audit_log, yes } => {
             match (yes, audit_log) {
                 (true, _) => {}
                 (false, true) => ask("delete the entries that are older than --audit-retention")?,
-                (false, false) => ask_to_delete(session, wanted(session).await?).await?,
+                (false, false) => ask_to_delete(context, wanted(context).await?).await?,
             }
-            end(session, ending(audit_log, true)).await
+            end(context, ending(audit_log, true)).await
         }
     }
 }
 
-async fn wanted(session: &Session<'_>) -> Result<Duration> {
+async fn wanted(context: &Context<'_>) -> Result<Duration> {
     let request =
-        DescribeNamespaceRequest { namespace: session.namespace.clone(), ..Default::default() };
-    let config = session.call(request).await?.config.unwrap_or_default();
+        DescribeNamespaceRequest { namespace: context.namespace.clone(), ..Default::default() };
+    let config = context.call(request).await?.config.unwrap_or_default();
     Ok(duration(config.workflow_execution_retention_ttl.as_ref()))
 }
 
-async fn report(session: &Session<'_>, retention: Duration) -> Result<DescribeStorageResponse> {
-    let (namespace, retention) = (session.namespace.clone(), Some(wire(retention)));
+async fn report(context: &Context<'_>, retention: Duration) -> Result<DescribeStorageResponse> {
+    let (namespace, retention) = (context.namespace.clone(), Some(wire(retention)));
     let request =
         DescribeStorageRequest { namespace, retention, accept_old: true, ..Default::default() };
-    session.call(request).await
+    context.call(request).await
 }
 
-async fn ask_to_delete(session: &Session<'_>, retention: Duration) -> Result<()> {
-    let runs = counted(report(session, retention).await?.expired_runs, "closed run");
-    let (namespace, retention) = (printable(&session.namespace), precise(retention));
+async fn ask_to_delete(context: &Context<'_>, retention: Duration) -> Result<()> {
+    let runs = counted(report(context, retention).await?.expired_runs, "closed run");
+    let (namespace, retention) = (printable(&context.namespace), precise(retention));
     ask(&format!(
         "delete {runs} of the namespace {namespace}, and its events and streams that are older than {retention}"
     ))
 }
 
-async fn set(session: &Session<'_>, retention: Duration) -> Result<()> {
+async fn set(context: &Context<'_>, retention: Duration) -> Result<()> {
     let config = NamespaceConfig {
         workflow_execution_retention_ttl: Some(wire(retention)),
         ..Default::default()
     };
-    let (namespace, config) = (session.namespace.clone(), Some(config));
-    match session.call(UpdateNamespaceRequest { namespace, config, ..Default::default() }).await {
+    let (namespace, config) = (context.namespace.clone(), Some(config));
+    match context.call(UpdateNamespaceRequest { namespace, config, ..Default::default() }).await {
         // The API has Temporal's sentence, which names no cause.
         Err(CommandError::Call { text, .. }) if text.contains("valid retention period") => {
             Err(user_error!(
@@ -87,17 +87,17 @@ async fn set(session: &Session<'_>, retention: Duration) -> Result<()> {
     }
 }
 
-async fn show(session: &Session<'_>) -> Result<()> {
-    let retention = wanted(session).await?;
-    let report = report(session, retention).await?;
+async fn show(context: &Context<'_>) -> Result<()> {
+    let retention = wanted(context).await?;
+    let report = report(context, retention).await?;
     let waiting = report.problems.first();
     let json = object! {
-        "namespace": session.namespace, "retentionSeconds": retention.as_secs_f64(),
+        "namespace": context.namespace, "retentionSeconds": retention.as_secs_f64(),
         "waitsSince": rfc_3339(of_wire(waiting.and_then(|it| it.since))), "olderRuns": report.expired_runs,
     };
     let mut lines = vec![format!(
         "The namespace {} has a retention of {}.",
-        session.namespace,
+        context.namespace,
         precise(retention)
     )];
     if let Some(waiting) = waiting {
@@ -107,11 +107,11 @@ async fn show(session: &Session<'_>) -> Result<()> {
             waiting.advice.clone(),
         ]);
     }
-    session.answer(&json, &String::from_iter(lines.iter().map(|line| printable(line) + "\n")))
+    context.answer(&json, &String::from_iter(lines.iter().map(|line| printable(line) + "\n")))
 }
 
-async fn end(session: &Session<'_>, request: EndGracePeriodRequest) -> Result<()> {
-    let ended = session.call(request.clone()).await?;
+async fn end(context: &Context<'_>, request: EndGracePeriodRequest) -> Result<()> {
+    let ended = context.call(request.clone()).await?;
     let retention = duration(ended.retention.as_ref());
     let whose = match request.audit_log {
         true => "the audit log".to_owned(),
@@ -131,5 +131,5 @@ async fn end(session: &Session<'_>, request: EndGracePeriodRequest) -> Result<()
     };
     let json =
         object! { "wasWaiting": ended.was_waiting, "retentionSeconds": retention.as_secs_f64() };
-    session.confirm(&json, &sentence)
+    context.confirm(&json, &sentence)
 }

@@ -17,10 +17,10 @@ use server::alerts::DISK_FREE_MIN;
 use text::duration::rounded;
 use ui::Runbook;
 
+use super::context::Context;
 use super::error::Result;
 use super::json::{Json, given, object};
 use super::page::printable;
-use super::session::Session;
 use super::table::fields;
 use super::words::{counted, number, of_wire, rfc_3339, word};
 use super::{NEEDS_ATTENTION, function, runbook, web_ui};
@@ -42,27 +42,27 @@ struct Row {
 /// The counts of one kind of work, as JSON and in words.
 type Counts = (Json, String);
 
-pub(super) async fn status(session: &Session<'_>, asked: &StatusArguments) -> Result<ExitCode> {
-    let health = health(session).await?;
+pub(super) async fn status(context: &Context<'_>, asked: &StatusArguments) -> Result<ExitCode> {
+    let health = health(context).await?;
     let mut rows = health.as_ref().map(problems_of_server).unwrap_or_default();
-    let report = storage::read(session, health.is_some()).await;
+    let report = storage::read(context, health.is_some()).await;
     let of_storage = report.iter().flat_map(|report| &report.problems);
     rows.extend(of_storage.map(|problem| Row::of(problem, Runbook::for_storage(problem))));
-    let [workflows, jobs, functions] = match work(session).await {
+    let [workflows, jobs, functions] = match work(context).await {
         Ok((counts, problems)) => {
-            rows.extend(problems.iter().map(|problem| row(session, problem)));
+            rows.extend(problems.iter().map(|problem| row(context, problem)));
             counts
         }
         // A server in trouble may be unable to count, and then its trouble is the answer.
         Err(_) if rows.iter().any(|row| row.level == Level::Error) => Default::default(),
         Err(error) => return Err(error),
     };
-    let (server, about_server) = server(session, health.as_ref());
+    let (server, about_server) = server(context, health.as_ref());
     let (sites, about_sites) =
         health.as_ref().and_then(|(_, it)| it.sites.as_ref()).map(sites).unzip();
     let urgent = rows.iter().filter(|row| row.level != Level::Info).count();
     let json = object! {
-        "namespace": session.namespace, "needsAttention": urgent > 0, "server": server, "sites": sites,
+        "namespace": context.namespace, "needsAttention": urgent > 0, "server": server, "sites": sites,
         "storage": report.as_ref().map(storage::json),
         "workflows": workflows.0, "jobs": jobs.0, "functions": functions.0,
         "problems": Vec::from_iter(rows.iter().map(Row::json)),
@@ -73,27 +73,27 @@ pub(super) async fn status(session: &Session<'_>, asked: &StatusArguments) -> Re
         ("Sites", about_sites.unwrap_or_default()),
         ("Database", storage::database(&report)),
         ("Cold store", storage::cold_store(&report)),
-        ("Namespace", session.namespace.clone()),
+        ("Namespace", context.namespace.clone()),
         ("Workflows", workflows.1),
         ("Jobs", jobs.1),
         ("Functions", functions.1),
-        ("Stored", storage::namespace(&report, &session.namespace)),
+        ("Stored", storage::namespace(&report, &context.namespace)),
     ];
-    session.answer(&json, &(fields(&all, session.style) + &problems(session, &rows, urgent)))?;
+    context.answer(&json, &(fields(&all, context.style) + &problems(context, &rows, urgent)))?;
     Ok(ExitCode::from(if asked.check && urgent > 0 { NEEDS_ATTENTION } else { 0 }))
 }
 
 /// `None` if the caller may only read its namespace.
-async fn health(session: &Session<'_>) -> Result<Option<Health>> {
-    if !web_ui::may_read_server(&session.client).await {
+async fn health(context: &Context<'_>) -> Result<Option<Health>> {
+    if !web_ui::may_read_server(&context.client).await {
         return Ok(None);
     }
-    let server = session.call(DescribeServerRequest {}).await?;
-    Ok(Some((server, session.call(DescribeClusterRequest::default()).await?)))
+    let server = context.call(DescribeServerRequest {}).await?;
+    Ok(Some((server, context.call(DescribeClusterRequest::default()).await?)))
 }
 
-fn server(session: &Session<'_>, health: Option<&Health>) -> (Option<Json>, String) {
-    let address = &session.remote.address;
+fn server(context: &Context<'_>, health: Option<&Health>) -> (Option<Json>, String) {
+    let address = &context.remote.address;
     let Some((server, cluster)) = health else {
         return (None, format!("answers at {address}; its health needs the role read in *"));
     };
@@ -179,20 +179,20 @@ fn full_disk(server: &DescribeServerResponse) -> Option<Row> {
     })
 }
 
-async fn work(session: &Session<'_>) -> Result<([Counts; 3], Vec<Problem>)> {
-    let request = ListProblemsRequest { namespace: session.namespace.clone(), accept_old: false };
-    let found = session.call(request).await?;
+async fn work(context: &Context<'_>) -> Result<([Counts; 3], Vec<Problem>)> {
+    let request = ListProblemsRequest { namespace: context.namespace.clone(), accept_old: false };
+    let found = context.call(request).await?;
     let counts = [
-        workflows(session, &found).await?,
-        jobs(session).await?,
-        functions(session, &found).await?,
+        workflows(context, &found).await?,
+        jobs(context).await?,
+        functions(context, &found).await?,
     ];
     Ok((counts, found.problems))
 }
 
-async fn workflows(session: &Session<'_>, found: &ListProblemsResponse) -> Result<Counts> {
-    let request = GetStatisticsRequest { namespace: session.namespace.clone(), start_time: None };
-    let types = session.call(request).await?.workflow_types;
+async fn workflows(context: &Context<'_>, found: &ListProblemsResponse) -> Result<Counts> {
+    let request = GetStatisticsRequest { namespace: context.namespace.clone(), start_time: None };
+    let types = context.call(request).await?.workflow_types;
     let ended: i64 = types.iter().map(|it| it.closed_count).sum();
     let failed: i64 = types.iter().map(|it| it.failed_count).sum();
     let (running, stuck) = (found.running_count, found.stuck_count);
@@ -205,8 +205,8 @@ async fn workflows(session: &Session<'_>, found: &ListProblemsResponse) -> Resul
     ))
 }
 
-async fn jobs(session: &Session<'_>) -> Result<Counts> {
-    let queues = client::jobs::all_queues(session).await?;
+async fn jobs(context: &Context<'_>) -> Result<Counts> {
+    let queues = client::jobs::all_queues(context).await?;
     let mut sums = [0; 6];
     for it in queues.iter().filter_map(|queue| queue.counts) {
         let counts = [
@@ -236,8 +236,8 @@ async fn jobs(session: &Session<'_>) -> Result<Counts> {
     ))
 }
 
-async fn functions(session: &Session<'_>, found: &ListProblemsResponse) -> Result<Counts> {
-    let all = function::all_functions(session, true).await?;
+async fn functions(context: &Context<'_>, found: &ListProblemsResponse) -> Result<Counts> {
+    let all = function::all_functions(context, true).await?;
     let (running, stuck) = (found.running_function_count, found.stuck_function_count);
     let completed: i64 = all.iter().map(|it| it.completed_count).sum();
     let failed: i64 = all.iter().map(|it| it.failed_count).sum();
@@ -250,8 +250,8 @@ async fn functions(session: &Session<'_>, found: &ListProblemsResponse) -> Resul
     Ok((json, format!("{}: {runs}", counted(all.len(), "function"))))
 }
 
-fn row(session: &Session<'_>, problem: &Problem) -> Row {
-    let zone = if session.is_json { &TimeZone::UTC } else { &session.zone };
+fn row(context: &Context<'_>, problem: &Problem) -> Row {
+    let zone = if context.is_json { &TimeZone::UTC } else { &context.zone };
     let words = |text: &Option<Text>| text.as_ref().map(|it| plain(it, zone)).unwrap_or_default();
     let help = || runbook::command(Runbook::for_problem(problem.reason()));
     Row {
@@ -261,15 +261,15 @@ fn row(session: &Session<'_>, problem: &Problem) -> Row {
         detail: words(&problem.detail),
         count: problem.count,
         since: of_wire(problem.since),
-        command: Some(why(session, problem).unwrap_or_else(help)),
+        command: Some(why(context, problem).unwrap_or_else(help)),
     }
 }
 
 /// The command that explains one case of a problem.
-fn why(session: &Session<'_>, problem: &Problem) -> Option<String> {
+fn why(context: &Context<'_>, problem: &Problem) -> Option<String> {
     let example = match &problem.recurring {
         Some(key) if key.id.is_empty() => {
-            return session.command("schedule list --problems", &[], &[]);
+            return context.command("schedule list --problems", &[], &[]);
         }
         Some(key) if key.kind() == RecurringKind::CronWorkflow => Some(key.id.as_str()),
         _ => problem.example.as_ref().and_then(|example| given(&example.workflow_id)),
@@ -279,13 +279,13 @@ fn why(session: &Session<'_>, problem: &Problem) -> Option<String> {
     } else if !problem.job_queue.is_empty() {
         vec![("--job-queue", problem.job_queue.as_str()), ("--job-id", &problem.job_id)]
     } else if let Some(workflow) = example {
-        return session.command("why", &[workflow], &[]);
+        return context.command("why", &[workflow], &[]);
     } else if !problem.function_run_id.is_empty() {
         vec![("--function-run", problem.function_run_id.as_str())]
     } else {
         vec![("--function-id", given(&problem.function_id)?)]
     };
-    session.command("why", &[], &flags)
+    context.command("why", &[], &flags)
 }
 
 impl Row {
@@ -310,9 +310,9 @@ impl Row {
     }
 }
 
-fn problems(session: &Session<'_>, rows: &[Row], urgent: usize) -> String {
+fn problems(context: &Context<'_>, rows: &[Row], urgent: usize) -> String {
     let (style, heading) = (
-        session.style,
+        context.style,
         match urgent {
             0 => "Nothing needs attention.".to_owned(),
             1 => "1 thing needs attention.".to_owned(),

@@ -19,10 +19,10 @@ use proto::temporal::api::workflowservice::v1::{
 use tonic::{Code, Status};
 use ui::Runbook;
 
+use super::context::{Context, remark};
 use super::error::{CommandError, Result, user_error};
 use super::json::{Json, given, object};
 use super::page::{self, printable};
-use super::session::{Session, remark};
 use super::temporal::{self, Start, Target};
 use super::words::{of_wire, rfc_3339, word};
 use super::{NEEDS_ATTENTION, any_id, missing, runbook, schedule, web_ui};
@@ -40,21 +40,21 @@ struct Answer {
     origin: Option<String>,
 }
 
-pub(super) async fn why(session: &Session<'_>, asked: &Why) -> Result<ExitCode> {
-    let (why, mut target) = explained(session, asked).await?;
-    complete(&session.client, &session.namespace, &why, &mut target).await;
+pub(super) async fn why(context: &Context<'_>, asked: &Why) -> Result<ExitCode> {
+    let (why, mut target) = explained(context, asked).await?;
+    complete(&context.client, &context.namespace, &why, &mut target).await;
     let runbook = match subject(&target).0 {
         "activity" => Runbook::for_activity(&why),
         "function" | "function-run" => Runbook::for_function(&why),
         _ => Runbook::for_explanation(&why),
     };
-    let origin = web_ui::origin(&session.client, session.remote).await;
+    let origin = web_ui::origin(&context.client, context.remote).await;
     let answer = Answer { why, target, runbook, origin };
-    session.answer(&answer.json(session), &answer.text(session))?;
+    context.answer(&answer.json(context), &answer.text(context))?;
     Ok(ExitCode::from(if asked.check && answer.is_stuck() { NEEDS_ATTENTION } else { 0 }))
 }
 
-async fn explained(session: &Session<'_>, asked: &Why) -> Result<(Explanation, Target)> {
+async fn explained(context: &Context<'_>, asked: &Why) -> Result<(Explanation, Target)> {
     let id = |id: &Option<String>| id.clone().unwrap_or_default();
     let mut target = Target {
         workflow_id: id(&asked.workflow_id),
@@ -65,35 +65,35 @@ async fn explained(session: &Session<'_>, asked: &Why) -> Result<(Explanation, T
         job_id: id(&asked.job_id),
         function_run_id: id(&asked.function_run),
         function_id: id(&asked.function_id),
-        ..session.place.clone()
+        ..context.place.clone()
     };
     let is_any_kind = asked.workflow_id.is_some()
         && !asked.is_workflow
         && asked.run_id.is_none()
         && asked.activity_id.is_none();
-    let mut answer = ask(session, &target).await;
+    let mut answer = ask(context, &target).await;
     if is_any_kind
         && answer.as_ref().is_err_and(is_missing)
-        && let Some(other) = any_id::target(session, &target.workflow_id).await?
+        && let Some(other) = any_id::target(context, &target.workflow_id).await?
     {
-        answer = ask(session, &other).await;
+        answer = ask(context, &other).await;
         target = other;
     }
     let name = given(if is_any_kind { &target.workflow_id } else { &target.schedule_id });
     if answer.as_ref().is_err_and(is_missing)
         && let Some(name) = name
-        && let Some(line) = line_named(session, name).await?
+        && let Some(line) = line_named(context, name).await?
     {
-        answer = ask(session, &line).await;
+        answer = ask(context, &line).await;
         target = line;
     }
     match answer {
         Ok(why) => Ok((why, target)),
         Err(status) if is_missing(&status) && status.message().contains("not found") => {
-            Err(not_found(session, &target, is_any_kind).await)
+            Err(not_found(context, &target, is_any_kind).await)
         }
         // The server says which activity of a workflow or which job is not there.
-        Err(status) => Err(session.refusal(&status).await),
+        Err(status) => Err(context.refusal(&status).await),
     }
 }
 
@@ -101,18 +101,18 @@ async fn explained(session: &Session<'_>, asked: &Why) -> Result<(Explanation, T
 ///
 /// # Errors
 /// Several crontabs have one, or the schedules cannot be read.
-async fn line_named(session: &Session<'_>, name: &str) -> Result<Option<Target>> {
-    let ids = match schedule::lines_named(session, name).await {
-Err(error) if error.refuses_search() => return Ok(None),
+async fn line_named(context: &Context<'_>, name: &str) -> Result<Option<Target>> {
+    let ids = match schedule::lines_named(context, name).await {
+        Err(error) if error.refuses_search() => return Ok(None),
         ids => ids?,
     };
     match ids.as_slice() {
         [] => Ok(None),
         [id] => {
-            if !session.is_json {
+            if !context.is_json {
                 remark(&format!("About the schedule {}:\n", printable(id)));
             }
-            Ok(Some(Target { schedule_id: id.clone(), ..session.place.clone() }))
+            Ok(Some(Target { schedule_id: id.clone(), ..context.place.clone() }))
         }
         ids => Err(user_error!(
             "several crontabs have a line {name}; did you mean {}?",
@@ -121,14 +121,14 @@ Err(error) if error.refuses_search() => return Ok(None),
     }
 }
 
-async fn ask(session: &Session<'_>, target: &Target) -> Result<Explanation, Status> {
+async fn ask(context: &Context<'_>, target: &Target) -> Result<Explanation, Status> {
     let target = target.clone();
     let recurring = given(&target.scheduler_id).map(|id| RecurringKey {
         job_queue: target.job_queue.clone(),
         ..RecurringKey::new(RecurringKind::JobScheduler, id)
     });
     let request = ExplainExecutionRequest {
-        namespace: session.namespace.clone(),
+        namespace: context.namespace.clone(),
         workflow_id: target.workflow_id,
         activity_id: target.activity_id,
         schedule_id: target.schedule_id,
@@ -139,7 +139,7 @@ async fn ask(session: &Session<'_>, target: &Target) -> Result<Explanation, Stat
         function_id: target.function_id,
         recurring,
     };
-    Ok(session.client.call(request).await?.explanation.unwrap_or_default())
+    Ok(context.client.call(request).await?.explanation.unwrap_or_default())
 }
 
 fn is_missing(status: &Status) -> bool {
@@ -180,22 +180,22 @@ impl Answer {
             || is_failing
     }
 
-    fn page(&self, session: &Session<'_>) -> Option<String> {
-        Some(self.origin.clone()? + &web_ui::path(&session.namespace, &self.target))
+    fn page(&self, context: &Context<'_>) -> Option<String> {
+        Some(self.origin.clone()? + &web_ui::path(&context.namespace, &self.target))
     }
 
     fn command(&self, action: &Action) -> Option<String> {
         temporal::command(action, &self.target)
     }
 
-    fn text(&self, session: &Session<'_>) -> String {
+    fn text(&self, context: &Context<'_>) -> String {
         let mut text =
-            page::explanation(&self.why, &session.zone, session.style, |it| self.command(it));
+            page::explanation(&self.why, &context.zone, context.style, |it| self.command(it));
         if let Some(help) = self.runbook {
             text += &format!("\nRunbook: {}\n  {}\n", help.title(), runbook::command(help));
             text.extend(self.origin.iter().map(|origin| format!("  {origin}{}\n", help.path())));
         }
-        if let Some(page) = self.page(session) {
+        if let Some(page) = self.page(context) {
             let is_ours =
                 |action| self.command(action).is_some_and(|it| it.starts_with("steadfast "));
             let note = match actions(&self.why).all(is_ours) {
@@ -207,7 +207,7 @@ impl Answer {
         text
     }
 
-    fn json(&self, session: &Session<'_>) -> Json {
+    fn json(&self, context: &Context<'_>) -> Json {
         let Self { why, target, .. } = self;
         let words = |text: &Option<Text>| text.as_ref().map(|text| plain(text, &TimeZone::UTC));
         let evidence = why.evidence.iter().map(|it| {
@@ -224,7 +224,7 @@ impl Answer {
             "reason": why.reason().as_str_name(), "summary": words(&why.sentence),
             "since": rfc_3339(of_wire(why.since)), "evidence": Vec::from_iter(evidence),
             "nextSteps": Vec::from_iter(steps), "runbook": self.runbook.map(Runbook::name),
-            "url": self.page(session),
+            "url": self.page(context),
         }
     }
 }
@@ -285,8 +285,8 @@ fn argument(payload: &Payload) -> String {
 }
 
 /// Says what is not there, and what the user may have meant.
-async fn not_found(session: &Session<'_>, target: &Target, is_any_kind: bool) -> CommandError {
-    let Session { client, namespace, .. } = session;
+async fn not_found(context: &Context<'_>, target: &Target, is_any_kind: bool) -> CommandError {
+    let Context { client, namespace, .. } = context;
     let (what, id) = match given(&target.workflow_id) {
         Some(id) => ("workflow", id),
         None => subject(target),
@@ -297,11 +297,11 @@ async fn not_found(session: &Session<'_>, target: &Target, is_any_kind: bool) ->
         _ => None,
     };
     if is_any_kind && meant.is_none() {
-        meant = any_id::similar(session, id).await;
+        meant = any_id::similar(context, id).await;
     }
     let list = match what {
         "workflow" | "activity" | "schedule" => temporal::list(what, target),
-        _ => session.command("find", &[id], &[]),
+        _ => context.command("find", &[id], &[]),
     };
     let known = meant.or(list.map(|list| format!("see {list}")));
     let known = known.map(|known| format!("; {known}")).unwrap_or_default();

@@ -14,10 +14,10 @@ use transfer::{Progress as _, Total};
 
 use crate::cli::NEEDS_ATTENTION;
 use crate::cli::bar::Bar;
+use crate::cli::context::{print, remark};
 use crate::cli::error::{CommandError, Result, user_error};
 use crate::cli::json::{Json, document, object, raw, written};
 use crate::cli::page::{Style, printable};
-use crate::cli::session::{print, remark};
 use crate::cli::table::Column::{Cut, Whole};
 use crate::cli::table::table;
 use crate::cli::words::{rfc_3339, word};

@@ -11,11 +11,11 @@ use proto::steadfast::api::v1::{
 
 use self::steps::{Steps, Sum};
 use super::connect::Server;
+use super::context::{print, remark};
 use super::error::{Result, user_error};
 use super::json::{document, object};
 use super::many::ask;
 use super::page::{Style, printable};
-use super::session::{print, remark};
 use super::words::counted;
 use crate::config::TextOrJson;
 use crate::config::cold::{Adopt, Check, ColdCommand, Purge, Recall};

@@ -8,10 +8,10 @@ use proto::steadfast::api::v1::{ColdFinding, ColdStep};
 use crate::cli::NEEDS_ATTENTION;
 use crate::cli::bar::Bar;
 use crate::cli::connect::Server;
+use crate::cli::context::{print, remark};
 use crate::cli::error::Result;
 use crate::cli::json::{Json, document, extended, object};
 use crate::cli::page::printable;
-use crate::cli::session::{print, remark};
 use crate::config::TextOrJson;
 use crate::config::cold::Asking;
 

@@ -3,21 +3,21 @@
 use proto::steadfast::api::v1::{Cancellation, CreateCancellationRequest};
 
 use super::functions;
+use crate::cli::context::{Context, remark};
 use crate::cli::error::Result;
 use crate::cli::many::ask;
 use crate::cli::page::printable;
-use crate::cli::session::{Session, remark};
 use crate::cli::words::counted;
 use crate::config::calling::Filter;
 use crate::config::function_command::ChosenRuns;
 
 /// Cancels the backlog of the chosen function, or of all, or says why it stays.
-pub(super) async fn cancel(session: &Session<'_>, chosen: &ChosenRuns) -> Result<()> {
+pub(super) async fn cancel(context: &Context<'_>, chosen: &ChosenRuns) -> Result<()> {
     let only = match chosen.ids.first() {
-        Some(typed) => Some(functions::id_of(session, typed).await?),
+        Some(typed) => Some(functions::id_of(context, typed).await?),
         None => None,
     };
-    for function in functions::all(session, true).await? {
+    for function in functions::all(context, true).await? {
         let (count, function_id) = (function.held_back.unwrap_or_default().paused, function.id);
         if count == 0 || only.as_ref().is_some_and(|id| *id != function_id) {
             continue;
@@ -33,8 +33,8 @@ pub(super) async fn cancel(session: &Session<'_>, chosen: &ChosenRuns) -> Result
             || ask(&format!("cancel {events}, and any that join them before you answer")).is_ok()
         {
             let cancellation = Some(Cancellation { function_id, ..Cancellation::default() });
-            let namespace = session.namespace.clone();
-            session.call(CreateCancellationRequest { namespace, cancellation }).await?;
+            let namespace = context.namespace.clone();
+            context.call(CreateCancellationRequest { namespace, cancellation }).await?;
             remark(&format!("Canceled {events}, and any run of it that was still open.\n"));
         } else {
             remark(&format!("This leaves out {events}. With --yes, it leaves out none.\n"));

@@ -2,25 +2,25 @@
 
 use proto::steadfast::api::v1::{Function, ListFunctionRunsRequest, ListFunctionsRequest};
 
+use crate::cli::context::Context;
 use crate::cli::error::{Result, user_error};
 use crate::cli::json::{Json, object};
 use crate::cli::listing::Item;
 use crate::cli::missing::did_you_mean;
-use crate::cli::session::Session;
 use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::table::fields;
 use crate::cli::words::{counted, number, of_wire, rfc_3339, unless_zero};
 
 pub(in crate::cli) async fn all(
-    session: &Session<'_>,
+    context: &Context<'_>,
     includes_counts: bool,
 ) -> Result<Vec<Function>> {
-    let request = ListFunctionsRequest { namespace: session.namespace.clone(), includes_counts };
-    Ok(session.call(request).await?.functions)
+    let request = ListFunctionsRequest { namespace: context.namespace.clone(), includes_counts };
+    Ok(context.call(request).await?.functions)
 }
 
 /// The function with this id. In its place, people may type the id in the code or the name, if only one function has it.
-fn meant<'f>(session: &Session<'_>, all: &'f [Function], typed: &str) -> Result<&'f Function> {
+fn meant<'f>(context: &Context<'_>, all: &'f [Function], typed: &str) -> Result<&'f Function> {
     let is_meant = |it: &&Function| {
         let names =
             [it.id.clone(), it.name.clone(), it.id.replacen(&format!("{}-", it.app), "", 1)];
@@ -36,29 +36,29 @@ fn meant<'f>(session: &Session<'_>, all: &'f [Function], typed: &str) -> Result<
                 _ => Some(format!("did you mean {several}?")),
             };
             let hint = hint.unwrap_or_else(|| "steadfast function list lists all".to_owned());
-            let namespace = &session.namespace;
+            let namespace = &context.namespace;
             Err(user_error!("there is no function {typed} in the namespace {namespace}; {hint}"))
         }
     }
 }
 
 /// As [`meant`]. A function that no app has may still have runs: one that was removed, or a durable endpoint.
-pub(super) async fn id_of(session: &Session<'_>, typed: &str) -> Result<String> {
-    let all = all(session, false).await?;
+pub(super) async fn id_of(context: &Context<'_>, typed: &str) -> Result<String> {
+    let all = all(context, false).await?;
     if all.iter().all(|function| function.id != typed) && !typed.is_empty() {
-        let (namespace, function_id) = (session.namespace.clone(), typed.to_owned());
+        let (namespace, function_id) = (context.namespace.clone(), typed.to_owned());
         let request =
             ListFunctionRunsRequest { namespace, function_id, page_size: 1, ..Default::default() };
-        if !session.call(request).await?.runs.is_empty() {
+        if !context.call(request).await?.runs.is_empty() {
             return Ok(typed.to_owned());
         }
     }
-    meant(session, &all, typed).map(|function| function.id.clone())
+    meant(context, &all, typed).map(|function| function.id.clone())
 }
 
-pub(super) async fn show(session: &Session<'_>, typed: &str) -> Result<()> {
-    let functions = all(session, true).await?;
-    let it = meant(session, &functions, typed)?;
+pub(super) async fn show(context: &Context<'_>, typed: &str) -> Result<()> {
+    let functions = all(context, true).await?;
+    let it = meant(context, &functions, typed)?;
     let counts =
         [it.running_count, it.stuck_count, it.completed_count, it.failed_count, it.canceled_count];
     let [running, stuck, completed, failed, canceled] = counts.map(number);
@@ -68,7 +68,7 @@ pub(super) async fn show(session: &Session<'_>, typed: &str) -> Result<()> {
         ("Name", it.name.clone()),
         ("App", it.app.clone()),
         ("Triggers", it.triggers.join("\n")),
-        ("Next", session.time(next)),
+        ("Next", context.time(next)),
         ("Flow control", it.flow_control.join("\n")),
         ("Now", note(it)),
         (
@@ -77,9 +77,9 @@ pub(super) async fn show(session: &Session<'_>, typed: &str) -> Result<()> {
                 "{running} running ({stuck} stuck), {completed} completed, {failed} failed, {canceled} canceled"
             ),
         ),
-        ("Why", session.command("why", &[], &[("--function-id", &it.id)]).unwrap_or_default()),
+        ("Why", context.command("why", &[], &[("--function-id", &it.id)]).unwrap_or_default()),
     ];
-    session.answer(&it.json(session), &fields(&all, session.style))
+    context.answer(&it.json(context), &fields(&all, context.style))
 }
 
 /// What holds it back.
@@ -105,7 +105,7 @@ impl Item for Function {
         Cut("TRIGGERS"),
     ];
 
-    fn cells(&self, _: &Session<'_>) -> Vec<String> {
+    fn cells(&self, _: &Context<'_>) -> Vec<String> {
         vec![
             self.id.clone(),
             number(self.running_count),
@@ -117,7 +117,7 @@ impl Item for Function {
         ]
     }
 
-    fn json(&self, _: &Session<'_>) -> Json {
+    fn json(&self, _: &Context<'_>) -> Json {
         let held = self.held_back.unwrap_or_default();
         let held = object! {
             "waiting": held.waiting, "debounced": held.debounced, "batched": held.batched,

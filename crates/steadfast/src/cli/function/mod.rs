@@ -17,30 +17,30 @@ use proto::steadfast::api::v1::{
 
 pub(super) use self::functions::all as all_functions;
 pub(super) use self::runs::status_word;
+use super::context::Context;
 use super::error::{Result, user_error};
 use super::json::object;
 use super::listing::Listing;
 use super::many::{self, Report, work_filter};
-use super::session::Session;
 use crate::config::calling::Filter;
 use crate::config::function_command::{ChosenRuns, Ended, FunctionCommand};
 
-pub(super) async fn function(session: &Session<'_>, asked: &FunctionCommand) -> Result<ExitCode> {
+pub(super) async fn function(context: &Context<'_>, asked: &FunctionCommand) -> Result<ExitCode> {
     match asked {
         FunctionCommand::List => {
             let none = "No app has registered a function. steadfast dev --app-url URL asks one.";
-            Listing::of(session, &functions::all(session, true).await?, none)?;
+            Listing::of(context, &functions::all(context, true).await?, none)?;
         }
-        FunctionCommand::Runs(asked) => runs::list(session, asked).await?,
-        FunctionCommand::Show { id } if is_run(id) => runs::show(session, id).await?,
-        FunctionCommand::Show { id } => functions::show(session, id).await?,
-        FunctionCommand::Pause { function, reason } => pause(session, function, reason).await?,
-        FunctionCommand::Resume { function } => resume(session, function).await?,
-        FunctionCommand::Cancel { runs, stuck } => return cancel(session, runs, *stuck).await,
+        FunctionCommand::Runs(asked) => runs::list(context, asked).await?,
+        FunctionCommand::Show { id } if is_run(id) => runs::show(context, id).await?,
+        FunctionCommand::Show { id } => functions::show(context, id).await?,
+        FunctionCommand::Pause { function, reason } => pause(context, function, reason).await?,
+        FunctionCommand::Resume { function } => resume(context, function).await?,
+        FunctionCommand::Cancel { runs, stuck } => return cancel(context, runs, *stuck).await,
         FunctionCommand::Replay { runs, status, from_step, force } => {
-            return replay(session, runs, *status, from_step, *force).await;
+            return replay(context, runs, *status, from_step, *force).await;
         }
-        FunctionCommand::Rerun { run, from_step } => rerun(session, run, from_step).await?,
+        FunctionCommand::Rerun { run, from_step } => rerun(context, run, from_step).await?,
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -50,58 +50,58 @@ fn is_run(id: &str) -> bool {
     id_bits(id).is_some()
 }
 
-async fn pause(session: &Session<'_>, typed: &str, reason: &Option<String>) -> Result<()> {
-    let id = functions::id_of(session, typed).await?;
-    let (namespace, reason) = (session.namespace.clone(), reason.clone().unwrap_or_default());
-    session.call(PauseFunctionRequest { namespace, function_id: id.clone(), reason }).await?;
+async fn pause(context: &Context<'_>, typed: &str, reason: &Option<String>) -> Result<()> {
+    let id = functions::id_of(context, typed).await?;
+    let (namespace, reason) = (context.namespace.clone(), reason.clone().unwrap_or_default());
+    context.call(PauseFunctionRequest { namespace, function_id: id.clone(), reason }).await?;
     let sentence = format!("Paused the function {id}. The events that would start it wait.");
-    session.confirm(&object! { "id": id, "isPaused": true }, &sentence)
+    context.confirm(&object! { "id": id, "isPaused": true }, &sentence)
 }
 
-async fn resume(session: &Session<'_>, typed: &str) -> Result<()> {
-    let (namespace, id) = (session.namespace.clone(), functions::id_of(session, typed).await?);
-    session.call(ResumeFunctionRequest { namespace, function_id: id.clone() }).await?;
-    session
+async fn resume(context: &Context<'_>, typed: &str) -> Result<()> {
+    let (namespace, id) = (context.namespace.clone(), functions::id_of(context, typed).await?);
+    context.call(ResumeFunctionRequest { namespace, function_id: id.clone() }).await?;
+    context
         .confirm(&object! { "id": id, "isPaused": false }, &format!("Resumed the function {id}."))
 }
 
-async fn rerun(session: &Session<'_>, run: &str, from_step: &Option<String>) -> Result<()> {
+async fn rerun(context: &Context<'_>, run: &str, from_step: &Option<String>) -> Result<()> {
     let request = RerunFunctionRequest {
-        namespace: session.namespace.clone(),
+        namespace: context.namespace.clone(),
         function_run_id: run.to_owned(),
         from_step: from_step.clone().unwrap_or_default(),
         request_id: client::parts::request_id(),
         only_if_latest: false,
     };
-    let id = session.call(request).await?.function_run_id;
-    session.confirm(&object! { "id": id, "rerunOf": run }, &format!("Started the run {id}."))
+    let id = context.call(request).await?.function_run_id;
+    context.confirm(&object! { "id": id, "rerunOf": run }, &format!("Started the run {id}."))
 }
 
-async fn cancel(session: &Session<'_>, chosen: &ChosenRuns, only_stuck: bool) -> Result<ExitCode> {
+async fn cancel(context: &Context<'_>, chosen: &ChosenRuns, only_stuck: bool) -> Result<ExitCode> {
     let are_named = !chosen.ids.is_empty() && chosen.ids.iter().all(|id| is_run(id));
     if !are_named || only_stuck || chosen.filter != Filter::default() || chosen.many.dry_run {
         let action = BulkAction { verb: Verb::Cancel.into(), only_stuck, ..Default::default() };
-        let code = act(session, chosen, action).await?;
+        let code = act(context, chosen, action).await?;
         // A cancellation would also end the runs that a stopped action has spared.
         if code == ExitCode::SUCCESS && !are_named && !only_stuck {
-            backlog::cancel(session, chosen).await?;
+            backlog::cancel(context, chosen).await?;
         }
         return Ok(code);
     }
     let mut outcomes = Vec::new();
     for id in &chosen.ids {
         let request = CancelFunctionRunRequest {
-            namespace: session.namespace.clone(),
+            namespace: context.namespace.clone(),
             function_run_id: id.clone(),
             reason: chosen.many.reason.clone().unwrap_or_default(),
         };
-        outcomes.push((id.clone(), session.call(request).await.map(drop)));
+        outcomes.push((id.clone(), context.call(request).await.map(drop)));
     }
-    Report::of_named(Verb::Cancel, outcomes)?.print(session)
+    Report::of_named(Verb::Cancel, outcomes)?.print(context)
 }
 
 async fn replay(
-    session: &Session<'_>,
+    context: &Context<'_>,
     chosen: &ChosenRuns,
     status: Option<Ended>,
     from_step: &Option<String>,
@@ -120,11 +120,11 @@ async fn replay(
         from_step: from_step.clone().unwrap_or_default(),
         ..Default::default()
     };
-    act(session, chosen, action).await
+    act(context, chosen, action).await
 }
 
 async fn act(
-    session: &Session<'_>,
+    context: &Context<'_>,
     chosen: &ChosenRuns,
     mut action: BulkAction,
 ) -> Result<ExitCode> {
@@ -136,10 +136,10 @@ async fn act(
             "that you have named".to_owned()
         }
         [typed] => {
-            action.function_id = functions::id_of(session, typed).await?;
+            action.function_id = functions::id_of(context, typed).await?;
             format!("of the function {}", action.function_id)
         }
         _ => return Err(user_error!("name one function, or only runs")),
     };
-    many::act(session, action, &chosen.many, &scope).await
+    many::act(context, action, &chosen.many, &scope).await
 }

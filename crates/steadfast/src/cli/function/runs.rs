@@ -7,11 +7,11 @@ use proto::steadfast::api::v1::{
 use serde_json::Value;
 
 use super::functions::id_of;
+use crate::cli::context::Context;
 use crate::cli::error::Result;
 use crate::cli::json::{self, Json, given, object};
 use crate::cli::listing::{Item, Listing};
 use crate::cli::many::work_filter;
-use crate::cli::session::Session;
 use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::table::{fields, table};
 use crate::cli::words::{of_wire, rfc_3339, unless_zero, word};
@@ -23,7 +23,7 @@ pub(in crate::cli) fn status_word(status: FunctionRunStatus) -> String {
     word(status.as_str_name(), "FUNCTION_RUN_STATUS_")
 }
 
-pub(super) async fn list(session: &Session<'_>, asked: &ListRuns) -> Result<()> {
+pub(super) async fn list(context: &Context<'_>, asked: &ListRuns) -> Result<()> {
     let status = match asked.status {
         None => FunctionRunStatus::Unspecified,
         Some(Status::Running | Status::Stuck) => FunctionRunStatus::Running,
@@ -32,20 +32,20 @@ pub(super) async fn list(session: &Session<'_>, asked: &ListRuns) -> Result<()> 
         Some(Status::Canceled) => FunctionRunStatus::Canceled,
     };
     let mut request = ListFunctionRunsRequest {
-        namespace: session.namespace.clone(),
+        namespace: context.namespace.clone(),
         status: status.into(),
         only_stuck: asked.status == Some(Status::Stuck),
         filter: Some(work_filter(&asked.filter)),
         ..Default::default()
     };
     if let Some(typed) = &asked.function {
-        request.function_id = id_of(session, typed).await?;
+        request.function_id = id_of(context, typed).await?;
     }
-    let mut listing = Listing::new(session, asked.limit);
+    let mut listing = Listing::new(context, asked.limit);
     loop {
         request.page_size = listing.wanted().min(PAGE_MAX) as i32;
-        let mut page = session.call(request.clone()).await?;
-        if asked.function.is_some() && !session.is_json {
+        let mut page = context.call(request.clone()).await?;
+        if asked.function.is_some() && !context.is_json {
             // The table leaves the column out, and has more room for the errors.
             page.runs.iter_mut().for_each(|run| run.function_id.clear());
         }
@@ -72,8 +72,8 @@ impl Item for FunctionRun {
         Cut("EVENT"),
     ];
 
-    fn cells(&self, session: &Session<'_>) -> Vec<String> {
-        let time = session.short_time(of_wire(self.close_time.or(self.create_time)));
+    fn cells(&self, context: &Context<'_>) -> Vec<String> {
+        let time = context.short_time(of_wire(self.close_time.or(self.create_time)));
         let event = format!("{} {}", self.event_name, self.event_summary).trim().to_owned();
         vec![
             self.id.clone(),
@@ -85,7 +85,7 @@ impl Item for FunctionRun {
         ]
     }
 
-    fn json(&self, _: &Session<'_>) -> Json {
+    fn json(&self, _: &Context<'_>) -> Json {
         object! {
             "id": self.id, "function": self.function_id, "app": self.app,
             "status": status_word(self.status()), "isStuck": self.is_stuck,
@@ -96,15 +96,15 @@ impl Item for FunctionRun {
     }
 }
 
-pub(super) async fn show(session: &Session<'_>, id: &str) -> Result<()> {
-    let (namespace, function_run_id) = (session.namespace.clone(), id.to_owned());
-    let described = session.call(DescribeFunctionRunRequest { namespace, function_run_id }).await?;
+pub(super) async fn show(context: &Context<'_>, id: &str) -> Result<()> {
+    let (namespace, function_run_id) = (context.namespace.clone(), id.to_owned());
+    let described = context.call(DescribeFunctionRunRequest { namespace, function_run_id }).await?;
     let run = described.run.unwrap_or_default();
     let details = object! {
         "startedAt": rfc_3339(of_wire(run.start_time)), "events": json::raw(&run.events_json),
         "output": json::raw(&run.output_json), "steps": Vec::from_iter(run.steps.iter().map(step_json)),
     };
-    session.answer(&json::extended(&run.json(session), &details), &text(session, &run))
+    context.answer(&json::extended(&run.json(context), &details), &text(context, &run))
 }
 
 fn step_state(step: &FunctionStep) -> &'static str {
@@ -139,28 +139,28 @@ fn stack(error_json: &str) -> String {
     stack.unwrap_or_default().to_owned()
 }
 
-fn text(session: &Session<'_>, run: &FunctionRun) -> String {
+fn text(context: &Context<'_>, run: &FunctionRun) -> String {
     let has_result = run.status() == FunctionRunStatus::Completed;
     let last_attempt = run.steps.iter().rev().find_map(|step| step.attempts.last());
     let error = given(&run.output_json).or(last_attempt.map(|it| it.error_json.as_str()));
-    let why = session.command("why", &[], &[("--function-run", &run.id)]);
+    let why = context.command("why", &[], &[("--function-run", &run.id)]);
     let all = [
         ("Run", run.id.clone()),
         ("Function", run.function_id.clone()),
         ("Status", status_of(run)),
-        ("Created", session.time(of_wire(run.create_time))),
-        ("Started", session.time(of_wire(run.start_time))),
-        ("Ended", session.time(of_wire(run.close_time))),
+        ("Created", context.time(of_wire(run.create_time))),
+        ("Started", context.time(of_wire(run.start_time))),
+        ("Ended", context.time(of_wire(run.close_time))),
         ("Events", json::indented(&run.events_json)),
         ("Result", if has_result { json::indented(&run.output_json) } else { String::new() }),
         ("Error", run.error.clone()),
         ("Stack", error.filter(|_| !has_result).map(stack).unwrap_or_default()),
         ("Why", why.filter(|_| !has_result).unwrap_or_default()),
     ];
-    fields(&all, session.style) + &steps(session, &run.steps)
+    fields(&all, context.style) + &steps(context, &run.steps)
 }
 
-fn steps(session: &Session<'_>, steps: &[FunctionStep]) -> String {
+fn steps(context: &Context<'_>, steps: &[FunctionStep]) -> String {
     let row = |step: &FunctionStep| {
         let last_error = step.attempts.last().map(|it| it.error_json.as_str());
         let result = given(&step.result_json).or(last_error).unwrap_or_default();
@@ -168,7 +168,7 @@ fn steps(session: &Session<'_>, steps: &[FunctionStep]) -> String {
             step.name.clone(),
             step_state(step).to_owned(),
             unless_zero(step.failed_attempts),
-            session.short_time(of_wire(step.end_time.or(step.begin_time))),
+            context.short_time(of_wire(step.end_time.or(step.begin_time))),
             format!("{} {}", word(step.kind().as_str_name(), "KIND_"), step.target)
                 .trim()
                 .to_owned(),
@@ -185,6 +185,6 @@ fn steps(session: &Session<'_>, steps: &[FunctionStep]) -> String {
     ];
     match Vec::from_iter(steps.iter().map(row)) {
         rows if rows.is_empty() => String::new(),
-        rows => format!("\n{}", table(columns, &rows, session.style)),
+        rows => format!("\n{}", table(columns, &rows, context.style)),
     }
 }

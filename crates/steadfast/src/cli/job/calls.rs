@@ -3,9 +3,9 @@
 use client::jobs::all_queues;
 use proto::steadfast::jobs::v1::{JobState, Queue};
 
+use crate::cli::context::Context;
 use crate::cli::error::{Result, user_error};
 use crate::cli::missing::did_you_mean;
-use crate::cli::session::Session;
 use crate::config::job_command::State;
 
 /// Something with the name of its queue.
@@ -13,30 +13,30 @@ pub(super) struct InQueue<T>(pub String, pub T);
 
 /// `None` if there is no such job.
 pub(in crate::cli) async fn state_of_job(
-    session: &Session<'_>,
+    context: &Context<'_>,
     queue: &str,
     id: &str,
 ) -> Result<Option<JobState>> {
-    Ok(session.job_queue(queue).job(id, true).await?.map(|job| job.state()))
+    Ok(context.job_queue(queue).job(id, true).await?.map(|job| job.state()))
 }
 
 /// The server takes a queue that does not exist for an empty one. A mistyped name must not look like "nothing matches".
-pub(super) async fn existing(session: &Session<'_>, name: &str) -> Result<Queue> {
-    let queue = session.job_queue(name).describe().await?;
+pub(super) async fn existing(context: &Context<'_>, name: &str) -> Result<Queue> {
+    let queue = context.job_queue(name).describe().await?;
     if queue.exists {
         return Ok(Queue { name: name.to_owned(), ..queue });
     }
-    let all = all_queues(session).await?;
+    let all = all_queues(context).await?;
     let meant = did_you_mean(name, all.iter().map(|queue| queue.name.as_str()));
     let hint = meant.unwrap_or_else(|| "steadfast job queues lists all".to_owned());
-    let namespace = &session.namespace;
+    let namespace = &context.namespace;
     Err(user_error!("there is no job queue {name} in the namespace {namespace}; {hint}"))
 }
 
-pub(super) async fn one_or_all(session: &Session<'_>, name: Option<&str>) -> Result<Vec<Queue>> {
+pub(super) async fn one_or_all(context: &Context<'_>, name: Option<&str>) -> Result<Vec<Queue>> {
     match name {
-        Some(name) => Ok(vec![existing(session, name).await?]),
-        None => all_queues(session).await,
+        Some(name) => Ok(vec![existing(context, name).await?]),
+        None => all_queues(context).await,
     }
 }
 

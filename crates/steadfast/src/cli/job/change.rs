@@ -10,15 +10,15 @@ use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Backoff, JobId, Json, NewJob, Nothing, Remove, Retry, outcome};
 
 use super::calls::{existing, states_of};
+use crate::cli::context::Context;
 use crate::cli::data::Given;
 use crate::cli::error::{Result, user_error};
 use crate::cli::json::object;
 use crate::cli::many::{self, Report, work_filter};
-use crate::cli::session::Session;
 use crate::config::calling::Filter;
 use crate::config::job_command::{AddJob, ChosenJobs, MatchingJobs, State};
 
-pub(super) async fn add(session: &Session<'_>, asked: &AddJob) -> Result<()> {
+pub(super) async fn add(context: &Context<'_>, asked: &AddJob) -> Result<()> {
     let (queue, data) = (&asked.queue, Given::read(&asked.data)?);
     let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
     let backoff = |span| Backoff { delay_ms: millis(span), exponential: true, jitter: 0.0 };
@@ -35,10 +35,10 @@ pub(super) async fn add(session: &Session<'_>, asked: &AddJob) -> Result<()> {
     };
     // The outcome is the same whether a job has the id or not.
     let existed = match &asked.id {
-        Some(id) => session.job_queue(queue).job(id, true).await?.is_some(),
+        Some(id) => context.job_queue(queue).job(id, true).await?.is_some(),
         None => false,
     };
-    let added = session.job_queue(queue).change(Kind::Add(job)).await?;
+    let added = context.job_queue(queue).change(Kind::Add(job)).await?;
     let outcome::Kind::Added(JobId { id }) = added else {
         return Err(user_error!("the server has not said which id the job has"));
     };
@@ -47,11 +47,11 @@ pub(super) async fn add(session: &Session<'_>, asked: &AddJob) -> Result<()> {
         (false, Some(_)) => format!("Added job {id} to the queue {queue}."),
         (false, None) => format!("Added job {id} to the queue {queue}, without data."),
     };
-    session.confirm(&object! { "queue": queue, "id": id, "isNew": !existed }, &sentence)
+    context.confirm(&object! { "queue": queue, "id": id, "isNew": !existed }, &sentence)
 }
 
 pub(super) async fn chosen(
-    session: &Session<'_>,
+    context: &Context<'_>,
     verb: Verb,
     ChosenJobs { jobs, ids, states }: &ChosenJobs,
 ) -> Result<ExitCode> {
@@ -61,9 +61,9 @@ pub(super) async fn chosen(
     // Only an action on many can filter, be tried, and record a reason.
     let is_filtered = !states.is_empty() || jobs.filter != Filter::default();
     if ids.is_empty() || is_filtered || jobs.many.dry_run || jobs.many.reason.is_some() {
-        return matching(session, verb, jobs, states, ids).await;
+        return matching(context, verb, jobs, states, ids).await;
     }
-    existing(session, &jobs.queue).await?;
+    existing(context, &jobs.queue).await?;
     let operation = |id: &String| match (verb, id.clone()) {
         (Verb::Retry, id) => Kind::Retry(Retry { id, ..Retry::default() }),
         (Verb::Promote, id) => Kind::Promote(JobId { id }),
@@ -72,12 +72,12 @@ pub(super) async fn chosen(
     let mut outcomes = Vec::new();
     for ids in ids.chunks(OPERATIONS_MAX) {
         let operations = ids.iter().map(operation).collect();
-        let changed = session.job_queue(&jobs.queue).change_all(operations).await?;
+        let changed = context.job_queue(&jobs.queue).change_all(operations).await?;
         outcomes.extend(
             ids.iter().zip(changed).map(|(id, it)| (id.clone(), it.and_then(|it| found(id, it)))),
         );
     }
-    Report::of_named(verb, outcomes)?.print(session)
+    Report::of_named(verb, outcomes)?.print(context)
 }
 
 /// The removal of a job that does not exist is not refused, but changes nothing.
@@ -91,13 +91,13 @@ fn found(id: &str, outcome: outcome::Kind) -> Result<()> {
 }
 
 pub(super) async fn matching(
-    session: &Session<'_>,
+    context: &Context<'_>,
     verb: Verb,
     MatchingJobs { queue, filter, many }: &MatchingJobs,
     states: &[State],
     ids: &[String],
 ) -> Result<ExitCode> {
-    existing(session, queue).await?;
+    existing(context, queue).await?;
     let action = BulkAction {
         verb: verb.into(),
         job_queue: queue.clone(),
@@ -106,24 +106,24 @@ pub(super) async fn matching(
         ids: ids.to_vec(),
         ..BulkAction::default()
     };
-    many::act(session, action, many, &format!("of the queue {queue}")).await
+    many::act(context, action, many, &format!("of the queue {queue}")).await
 }
 
-pub(super) async fn terminate(session: &Session<'_>, queue: &str, id: &str) -> Result<()> {
-    existing(session, queue).await?;
+pub(super) async fn terminate(context: &Context<'_>, queue: &str, id: &str) -> Result<()> {
+    existing(context, queue).await?;
     let operation = Kind::Terminate(JobId { id: id.to_owned() });
-    session.job_queue(queue).change(operation).await?;
+    context.job_queue(queue).change(operation).await?;
     let sentence = format!("Terminated job {id} of the queue {queue}.");
-    session.confirm(&object! { "queue": queue, "id": id }, &sentence)
+    context.confirm(&object! { "queue": queue, "id": id }, &sentence)
 }
 
-pub(super) async fn set_paused(session: &Session<'_>, queue: &str, is_paused: bool) -> Result<()> {
-    existing(session, queue).await?;
+pub(super) async fn set_paused(context: &Context<'_>, queue: &str, is_paused: bool) -> Result<()> {
+    existing(context, queue).await?;
     let (operation, done) = match is_paused {
         true => (Kind::Pause(Nothing {}), "Paused"),
         false => (Kind::Resume(Nothing {}), "Resumed"),
     };
-    session.job_queue(queue).change(operation).await?;
+    context.job_queue(queue).change(operation).await?;
     let json = object! { "queue": queue, "isPaused": is_paused };
-    session.confirm(&json, &format!("{done} the queue {queue}."))
+    context.confirm(&json, &format!("{done} the queue {queue}."))
 }

@@ -6,10 +6,10 @@ use proto::steadfast::api::v1::SearchProgress;
 use proto::steadfast::jobs::v1::{self as api, Job, JobState, ListLogs, Search};
 
 use super::calls::{InQueue, existing, one_or_all, states_of};
+use crate::cli::context::Context;
 use crate::cli::error::{Result, user_error};
 use crate::cli::json::{self, Json, object};
 use crate::cli::listing::{Item, Listing};
-use crate::cli::session::Session;
 use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::table::fields;
 use crate::cli::words::{number, of_millis, rfc_3339, to_wire};
@@ -17,19 +17,19 @@ use crate::config::job_command::ListJobs;
 
 const PAGE_MAX: usize = 1000;
 
-pub(super) async fn list(session: &Session<'_>, asked: &ListJobs) -> Result<()> {
-    let queues = one_or_all(session, asked.queue.as_deref()).await?;
+pub(super) async fn list(context: &Context<'_>, asked: &ListJobs) -> Result<()> {
+    let queues = one_or_all(context, asked.queue.as_deref()).await?;
     let mut states = states_of(&asked.states);
     if states.is_empty() {
         states.push(JobState::Unspecified);
     }
-    let mut listing = Listing::new(session, asked.limit);
+    let mut listing = Listing::new(context, asked.limit);
     // With a limit, the newest of all queues and states are gathered. Without one, each page is printed at once.
     let (mut newest, mut has_more) = (Vec::new(), false);
     for (queue, &state) in queues.iter().flat_map(|queue| states.iter().map(move |it| (queue, it)))
     {
         let search = Search { state: state.into(), ..search(asked) };
-        has_more |= gather(session, &queue.name, search, &mut listing, &mut newest).await?;
+        has_more |= gather(context, &queue.name, search, &mut listing, &mut newest).await?;
         if queues.len() > 1 || states.len() > 1 {
             newest.sort_by_key(|InQueue(_, job)| Reverse(time_of(job)));
             newest.truncate(listing.wanted().saturating_add(1));
@@ -54,7 +54,7 @@ fn search(asked: &ListJobs) -> Search {
 
 /// Goes through the pages of one search. Returns whether it has stopped before their end.
 async fn gather(
-    session: &Session<'_>,
+    context: &Context<'_>,
     queue: &str,
     mut search: Search,
     listing: &mut Listing<'_>,
@@ -63,7 +63,7 @@ async fn gather(
     let (mut found, mut examined) = (0, 0);
     while found < listing.wanted() {
         search.limit = (listing.wanted() - found).min(PAGE_MAX) as u32;
-        let page = session.job_queue(queue).search(search.clone()).await?;
+        let page = context.job_queue(queue).search(search.clone()).await?;
         examined += page.examined().cast_signed();
         let reached_time = of_millis(page.reached_at).map(to_wire);
         let progress = SearchProgress { examined, total: page.total().cast_signed(), reached_time };
@@ -109,15 +109,15 @@ impl Item for InQueue<Job> {
         Cut("DATA"),
     ];
 
-    fn cells(&self, session: &Session<'_>) -> Vec<String> {
+    fn cells(&self, context: &Context<'_>) -> Vec<String> {
         let Self(queue, job) = self;
-        let time = session.short_time(of_millis(Some(time_of(job))));
+        let time = context.short_time(of_millis(Some(time_of(job))));
         let data = json::in_one_line(&text::cut(text_of(&job.data), 1000));
         let error = job.error().to_owned();
         vec![queue.clone(), job.id.clone(), job.state().word(), time, job.name.clone(), error, data]
     }
 
-    fn json(&self, _: &Session<'_>) -> Json {
+    fn json(&self, _: &Context<'_>) -> Json {
         let Self(queue, job) = self;
         let time = |time| rfc_3339(of_millis(time));
         let parent = job.parent.as_ref().map(|it| object! { "queue": it.queue, "id": it.id });
@@ -134,23 +134,23 @@ impl Item for InQueue<Job> {
     }
 }
 
-pub(super) async fn show(session: &Session<'_>, queue: &str, id: &str) -> Result<()> {
-    let Some(job) = session.job_queue(queue).job(id, false).await? else {
-        existing(session, queue).await?;
-        let hint = session.command("find", &[id], &[]).map(|find| format!("; try {find}"));
+pub(super) async fn show(context: &Context<'_>, queue: &str, id: &str) -> Result<()> {
+    let Some(job) = context.job_queue(queue).job(id, false).await? else {
+        existing(context, queue).await?;
+        let hint = context.command("find", &[id], &[]).map(|find| format!("; try {find}"));
         let hint = hint.unwrap_or_default();
         return Err(user_error!("the job queue {queue} has no job {id}{hint}"));
     };
-    let log = log(session, queue, id).await?;
-    let text = text(session, queue, &job, &log);
-    let job = InQueue(queue.to_owned(), job).json(session);
-    session.answer(&json::extended(&job, &object! { "log": log }), &text)
+    let log = log(context, queue, id).await?;
+    let text = text(context, queue, &job, &log);
+    let job = InQueue(queue.to_owned(), job).json(context);
+    context.answer(&json::extended(&job, &object! { "log": log }), &text)
 }
 
-async fn log(session: &Session<'_>, queue: &str, id: &str) -> Result<Vec<String>> {
+async fn log(context: &Context<'_>, queue: &str, id: &str) -> Result<Vec<String>> {
     let (mut lines, mut from) = (Vec::new(), 0);
     loop {
-        let page = session.job_queue(queue).logs(ListLogs::starting_at(id, from)).await?;
+        let page = context.job_queue(queue).logs(ListLogs::starting_at(id, from)).await?;
         from = page.next_after(from);
         let is_last = from >= page.end();
         lines.extend(page.lines);
@@ -160,15 +160,15 @@ async fn log(session: &Session<'_>, queue: &str, id: &str) -> Result<Vec<String>
     }
 }
 
-fn text(session: &Session<'_>, queue: &str, job: &Job, log: &[String]) -> String {
-    let time = |time| session.time(of_millis(time));
+fn text(context: &Context<'_>, queue: &str, job: &Job, log: &[String]) -> String {
+    let time = |time| context.time(of_millis(time));
     let indented = |value| json::indented(text_of(value));
     let parent = job.parent.as_ref().map(|it| format!("{} in {}", it.id, it.queue));
     let children = job.children.map(|it| {
         let counts = [it.pending, it.completed, it.failed + it.ignored].map(number);
         format!("{} pending, {} completed, {} failed", counts[0], counts[1], counts[2])
     });
-    let why = session.command("why", &[], &[("--job-queue", queue), ("--job-id", &job.id)]);
+    let why = context.command("why", &[], &[("--job-queue", queue), ("--job-id", &job.id)]);
     let all = [
         ("Job", format!("{} in {queue}", job.id)),
         ("Name", job.name.clone()),
@@ -191,5 +191,5 @@ fn text(session: &Session<'_>, queue: &str, job: &Job, log: &[String]) -> String
         ("Log", text::log::on_screen(log)),
         ("Why", why.filter(|_| job.state() != JobState::Completed).unwrap_or_default()),
     ];
-    fields(&all, session.style)
+    fields(&all, context.style)
 }

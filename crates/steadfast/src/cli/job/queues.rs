@@ -10,17 +10,17 @@ use text::duration::precise;
 
 use super::calls::{InQueue, existing, one_or_all};
 use super::jobs::value;
+use crate::cli::context::Context;
 use crate::cli::error::Result;
 use crate::cli::json::{Json, object};
 use crate::cli::listing::{Item, Listing};
-use crate::cli::session::Session;
 use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::words::{number, of_millis, rfc_3339, unless_zero};
 use crate::config::calling::Limit;
 
-pub(super) async fn queues(session: &Session<'_>) -> Result<()> {
+pub(super) async fn queues(context: &Context<'_>) -> Result<()> {
     let none = "There is no job queue. steadfast job add QUEUE NAME adds a first job.";
-    Listing::of(session, &all_queues(session).await?, none)
+    Listing::of(context, &all_queues(context).await?, none)
 }
 
 impl Item for Queue {
@@ -35,7 +35,7 @@ impl Item for Queue {
         Cut("NOTE"),
     ];
 
-    fn cells(&self, _: &Session<'_>) -> Vec<String> {
+    fn cells(&self, _: &Context<'_>) -> Vec<String> {
         let counts = self.counts.unwrap_or_default();
         vec![
             self.name.clone(),
@@ -49,7 +49,7 @@ impl Item for Queue {
         ]
     }
 
-    fn json(&self, _: &Session<'_>) -> Json {
+    fn json(&self, _: &Context<'_>) -> Json {
         let (counts, limits) = (self.counts.unwrap_or_default(), limits_of(self));
         object! {
             "name": self.name, "isPaused": self.paused,
@@ -81,12 +81,12 @@ fn note(is_paused: bool, is_at_limit: bool, limits: Limits) -> String {
     Vec::from_iter(parts.into_iter().flatten()).join(", ")
 }
 
-pub(super) async fn groups(session: &Session<'_>, queue: &str) -> Result<()> {
-    let usual = existing(session, queue).await?.settings.and_then(|it| it.group_limits);
+pub(super) async fn groups(context: &Context<'_>, queue: &str) -> Result<()> {
+    let usual = existing(context, queue).await?.settings.and_then(|it| it.group_limits);
     let usual = usual.unwrap_or_default();
-    let (mut listing, mut cursor) = (Listing::new(session, Limit { limit: Some(0) }), None);
+    let (mut listing, mut cursor) = (Listing::new(context, Limit { limit: Some(0) }), None);
     loop {
-        let mut page = session.job_queue(queue).groups(ListGroups { id: None, cursor }).await?;
+        let mut page = context.job_queue(queue).groups(ListGroups { id: None, cursor }).await?;
         for group in &mut page.groups {
             let own = group.limits.get_or_insert_default();
             own.concurrency = own.concurrency.or(usual.concurrency);
@@ -104,12 +104,12 @@ impl Item for Group {
     const COLUMNS: &'static [Column] =
         &[Whole("GROUP"), Whole("WAITING"), Whole("ACTIVE"), Cut("NOTE")];
 
-    fn cells(&self, _: &Session<'_>) -> Vec<String> {
+    fn cells(&self, _: &Context<'_>) -> Vec<String> {
         let note = note(self.paused, is_at_limit(self), self.limits.unwrap_or_default());
         vec![self.id.clone(), number(self.waiting), number(self.active), note]
     }
 
-    fn json(&self, _: &Session<'_>) -> Json {
+    fn json(&self, _: &Context<'_>) -> Json {
         let limits = self.limits.unwrap_or_default();
         object! {
             "id": self.id, "waiting": self.waiting, "active": self.active, "isPaused": self.paused,
@@ -126,13 +126,13 @@ fn is_at_limit(group: &Group) -> bool {
         || concurrency.is_some_and(|max| group.active >= max)
 }
 
-pub(super) async fn schedulers(session: &Session<'_>, queue: Option<&str>) -> Result<()> {
+pub(super) async fn schedulers(context: &Context<'_>, queue: Option<&str>) -> Result<()> {
     let mut all = Vec::new();
-    for queue in one_or_all(session, queue).await?.iter().filter(|queue| queue.schedulers > 0) {
+    for queue in one_or_all(context, queue).await?.iter().filter(|queue| queue.schedulers > 0) {
         let mut cursor = None;
         loop {
             let list = ListSchedulers { cursor, by_id: true, ..ListSchedulers::default() };
-            let page = session.job_queue(&queue.name).schedulers(list).await?;
+            let page = context.job_queue(&queue.name).schedulers(list).await?;
             all.extend(page.schedulers.into_iter().map(|it| InQueue(queue.name.clone(), it)));
             cursor = page.cursor;
             if cursor.is_none() {
@@ -141,14 +141,14 @@ pub(super) async fn schedulers(session: &Session<'_>, queue: Option<&str>) -> Re
         }
     }
     all.sort_by_key(|InQueue(_, scheduler)| scheduler.next_at.unwrap_or(i64::MAX));
-    Listing::of(session, &all, "There is no scheduler.")
+    Listing::of(context, &all, "There is no scheduler.")
 }
 
 impl Item for InQueue<Scheduler> {
     const COLUMNS: &'static [Column] =
         &[Whole("QUEUE"), Whole("SCHEDULER"), Whole("NEXT"), Cut("WHEN"), Cut("JOB"), Cut("ADDED")];
 
-    fn cells(&self, session: &Session<'_>) -> Vec<String> {
+    fn cells(&self, context: &Context<'_>) -> Vec<String> {
         let Self(queue, it) = self;
         let when = match (&it.pattern, &it.time_zone) {
             (Some(pattern), Some(zone)) => format!("{pattern} ({zone})"),
@@ -156,11 +156,11 @@ impl Item for InQueue<Scheduler> {
             (None, _) => format!("every {}", precise(Duration::from_millis(it.every_ms()))),
         };
         let name = it.job.as_ref().map(|job| job.name.clone()).unwrap_or_default();
-        let next = session.short_time(of_millis(it.next_at));
+        let next = context.short_time(of_millis(it.next_at));
         vec![queue.clone(), it.id.clone(), next, when, name, number(it.count)]
     }
 
-    fn json(&self, _: &Session<'_>) -> Json {
+    fn json(&self, _: &Context<'_>) -> Json {
         let Self(queue, it) = self;
         let job = it.job.clone().unwrap_or_default();
         object! {
@@ -171,10 +171,10 @@ impl Item for InQueue<Scheduler> {
     }
 }
 
-pub(super) async fn workers(session: &Session<'_>, queue: Option<&str>) -> Result<()> {
+pub(super) async fn workers(context: &Context<'_>, queue: Option<&str>) -> Result<()> {
     let (mut all, mut waiting) = (Vec::new(), 0);
-    for queue in one_or_all(session, queue).await? {
-        let found = session.job_queue(&queue.name).clients().await?;
+    for queue in one_or_all(context, queue).await? {
+        let found = context.job_queue(&queue.name).clients().await?;
         let workers = found.clients.into_iter().filter(|client| client.is_worker);
         all.extend(workers.map(|worker| InQueue(queue.name.clone(), worker)));
         waiting += found.waiting_takes;
@@ -183,17 +183,17 @@ pub(super) async fn workers(session: &Session<'_>, queue: Option<&str>) -> Resul
         0 => "No worker is connected.",
         _ => "No worker has given its name, but calls of `take` wait for jobs.",
     };
-    Listing::of(session, &all, none)
+    Listing::of(context, &all, none)
 }
 
 impl Item for InQueue<Client> {
     const COLUMNS: &'static [Column] = &[Whole("QUEUE"), Whole("WORKER"), Cut("NAME")];
 
-    fn cells(&self, _: &Session<'_>) -> Vec<String> {
+    fn cells(&self, _: &Context<'_>) -> Vec<String> {
         vec![self.0.clone(), self.1.id.clone(), self.1.name().to_owned()]
     }
 
-    fn json(&self, _: &Session<'_>) -> Json {
+    fn json(&self, _: &Context<'_>) -> Json {
         object! { "queue": self.0, "id": self.1.id, "name": self.1.name }
     }
 }

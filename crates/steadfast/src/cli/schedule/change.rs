@@ -19,11 +19,11 @@ use super::find::{describe, in_words};
 use super::runners::awaited;
 use super::show::json_with_key;
 use crate::cli::NEEDS_ATTENTION;
+use crate::cli::context::{Context, remark};
 use crate::cli::error::{Result, user_error};
 use crate::cli::json::{given, object};
 use crate::cli::listing::Item;
 use crate::cli::page::printable;
-use crate::cli::session::{Session, remark};
 use crate::config::schedule_command::{ClockRule, Grace};
 
 /// How long `run --wait` looks for a run that is not among the last runs.
@@ -32,12 +32,12 @@ const UNLISTED_MAX: Duration = Duration::from_secs(60);
 const SILENT_FOR: Duration = Duration::from_secs(2);
 
 fn request(
-    session: &Session<'_>,
+    context: &Context<'_>,
     key: &RecurringKey,
     action: RecurringAction,
 ) -> ChangeRecurringWorkRequest {
     ChangeRecurringWorkRequest {
-        namespace: session.namespace.clone(),
+        namespace: context.namespace.clone(),
         key: Some(key.clone()),
         action: action.into(),
         request_id: request_id(),
@@ -45,37 +45,37 @@ fn request(
     }
 }
 
-pub(super) async fn pause(session: &Session<'_>, key: &RecurringKey, reason: String) -> Result<()> {
-    let pause = request(session, key, RecurringAction::Pause);
-    session.call(ChangeRecurringWorkRequest { reason, ..pause }).await?;
+pub(super) async fn pause(context: &Context<'_>, key: &RecurringKey, reason: String) -> Result<()> {
+    let pause = request(context, key, RecurringAction::Pause);
+    context.call(ChangeRecurringWorkRequest { reason, ..pause }).await?;
     let mut sentence = format!("Paused {}. Open runs go on.", in_words(key));
     if key.kind() == RecurringKind::CronFunction {
         sentence += " Events that would start the function wait, too.";
     }
-    session.confirm(&json_with_key(key, &object! { "isPaused": true }), &sentence)
+    context.confirm(&json_with_key(key, &object! { "isPaused": true }), &sentence)
 }
 
-pub(super) async fn resume(session: &Session<'_>, key: &RecurringKey) -> Result<()> {
-    session.call(request(session, key, RecurringAction::Resume)).await?;
+pub(super) async fn resume(context: &Context<'_>, key: &RecurringKey) -> Result<()> {
+    context.call(request(context, key, RecurringAction::Resume)).await?;
     let sentence = format!("Resumed {}.", in_words(key));
-    session.confirm(&json_with_key(key, &object! { "isPaused": false }), &sentence)
+    context.confirm(&json_with_key(key, &object! { "isPaused": false }), &sentence)
 }
 
 pub(super) async fn run(
-    session: &Session<'_>,
+    context: &Context<'_>,
     key: &RecurringKey,
     waits: bool,
 ) -> Result<ExitCode> {
-    let before = if waits { describe(session, key).await?.runs } else { Vec::new() };
-    session.call(request(session, key, RecurringAction::Run)).await?;
+    let before = if waits { describe(context, key).await?.runs } else { Vec::new() };
+    context.call(request(context, key, RecurringAction::Run)).await?;
     if !waits {
         let sentence = format!("Started a run of {}.", in_words(key));
-        session.confirm(&json_with_key(key, &object! { "run": () }), &sentence)?;
+        context.confirm(&json_with_key(key, &object! { "run": () }), &sentence)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let run = ended_run(session, key, &before).await?;
+    let run = ended_run(context, key, &before).await?;
     let line = format!("{}: {}", key.id, ending(&run));
-    session.confirm(&json_with_key(key, &object! { "run": run.json(session) }), &line)?;
+    context.confirm(&json_with_key(key, &object! { "run": run.json(context) }), &line)?;
     Ok(ExitCode::from(if run.outcome() == RunOutcome::Succeeded { 0 } else { NEEDS_ATTENTION }))
 }
 
@@ -91,13 +91,13 @@ fn ending(run: &RecurringRun) -> String {
 
 /// Waits for the end of the first manual run that is not among `before`.
 async fn ended_run(
-    session: &Session<'_>,
+    context: &Context<'_>,
     key: &RecurringKey,
     before: &[RecurringRun],
 ) -> Result<RecurringRun> {
     let (began, mut seen, mut has_told) = (Instant::now(), Instant::now(), false);
     while seen.elapsed() < UNLISTED_MAX {
-        let runs = describe(session, key).await?.runs;
+        let runs = describe(context, key).await?.runs;
         let found =
             runs.iter().rfind(|run| run.is_manual && !before.iter().any(|old| is_same(old, run)));
         // One entry without an id stands for all starts that wait for their turn.
@@ -114,7 +114,7 @@ async fn ended_run(
             && began.elapsed() >= SILENT_FOR
             && let Some(open) =
                 runs.iter().rfind(|run| run.outcome() == RunOutcome::Open && run.is_job())
-            && let Some(sentence) = awaited(session, key, open).await
+            && let Some(sentence) = awaited(context, key, open).await
         {
             remark(&(printable(&sentence) + "\n"));
             has_told = true;
@@ -134,7 +134,7 @@ fn is_same(old: &RecurringRun, new: &RecurringRun) -> bool {
 }
 
 pub(super) async fn set(
-    session: &Session<'_>,
+    context: &Context<'_>,
     key: &RecurringKey,
     grace: Option<Grace>,
     rule: Option<ClockRule>,
@@ -145,20 +145,20 @@ pub(super) async fn set(
             ClockRule::Once => (ClockChanges::Once, "happens once"),
             ClockRule::Follow => (ClockChanges::Follow, "may be lost or doubled"),
         };
-        choose_clock_changes(session, key, choice).await?;
+        choose_clock_changes(context, key, choice).await?;
         sentences.push(format!("When the clocks change, a daily run {effect}."));
     }
     if let Some(Grace(grace)) = grace {
-        let set = request(session, key, RecurringAction::SetGracePeriod);
-        session.call(ChangeRecurringWorkRequest { grace_period: grace.map(wire), ..set }).await?;
+        let set = request(context, key, RecurringAction::SetGracePeriod);
+        context.call(ChangeRecurringWorkRequest { grace_period: grace.map(wire), ..set }).await?;
         let length = grace.map_or_else(|| "until the next due time".to_owned(), precise);
         sentences.push(format!("Its grace period lasts {length}."));
     }
-    session.confirm(&describe(session, key).await?.json(session), &sentences.join(" "))
+    context.confirm(&describe(context, key).await?.json(context), &sentences.join(" "))
 }
 
 async fn choose_clock_changes(
-    session: &Session<'_>,
+    context: &Context<'_>,
     key: &RecurringKey,
     choice: ClockChanges,
 ) -> Result<()> {
@@ -176,8 +176,8 @@ async fn choose_clock_changes(
             return refuse("its daily run always happens once");
         }
     }
-    let (namespace, schedule_id) = (session.namespace.clone(), key.id.clone());
-    let described = session.call(DescribeScheduleRequest { namespace, schedule_id }).await?;
+    let (namespace, schedule_id) = (context.namespace.clone(), key.id.clone());
+    let described = context.call(DescribeScheduleRequest { namespace, schedule_id }).await?;
     if described.crontab().is_some() {
         return refuse("it is a line of a crontab, whose daily run always happens once");
     }
@@ -188,12 +188,12 @@ async fn choose_clock_changes(
     }
     set_clock_changes(spec, Some(choice));
     let update = UpdateScheduleRequest {
-        namespace: session.namespace.clone(),
+        namespace: context.namespace.clone(),
         schedule_id: key.id.clone(),
         schedule: Some(schedule),
         conflict_token: described.conflict_token,
         request_id: request_id(),
         ..Default::default()
     };
-    session.call(update).await.map(drop)
+    context.call(update).await.map(drop)
 }

@@ -6,9 +6,9 @@ use proto::steadfast::api::v1::{
 };
 use proto::temporal::api::workflowservice::v1::DescribeScheduleRequest;
 
+use crate::cli::context::Context;
 use crate::cli::error::{Result, user_error};
 use crate::cli::missing::did_you_mean;
-use crate::cli::session::Session;
 use crate::cli::temporal::quoted;
 use crate::config::schedule_command::Named;
 
@@ -16,9 +16,9 @@ pub(super) const PAGE_MAX: usize = 1000;
 /// How many choices an error names.
 const NAMED_MAX: usize = 5;
 
-pub(super) async fn describe(session: &Session<'_>, key: &RecurringKey) -> Result<RecurringWork> {
-    let (namespace, key) = (session.namespace.clone(), Some(key.clone()));
-    let described = session.call(DescribeRecurringWorkRequest { namespace, key }).await?;
+pub(super) async fn describe(context: &Context<'_>, key: &RecurringKey) -> Result<RecurringWork> {
+    let (namespace, key) = (context.namespace.clone(), Some(key.clone()));
+    let described = context.call(DescribeRecurringWorkRequest { namespace, key }).await?;
     Ok(described.work.unwrap_or_default())
 }
 
@@ -27,9 +27,9 @@ pub(super) fn in_words(key: &RecurringKey) -> String {
     format!("the {} {}", key.kind().noun(), key.id)
 }
 
-pub(super) async fn key_of(session: &Session<'_>, named: &Named) -> Result<RecurringKey> {
+pub(super) async fn key_of(context: &Context<'_>, named: &Named) -> Result<RecurringKey> {
     let Named { id, kind, queue } = named;
-    let keys = keys_and_notes(session, named, id).await?.into_iter().map(|(key, _)| key);
+    let keys = keys_and_notes(context, named, id).await?.into_iter().map(|(key, _)| key);
     let (mut exact, partial): (Vec<_>, Vec<_>) = keys.partition(|key| key.id == *id);
     if exact.len() > 1 {
         let choices = Vec::from_iter(exact.iter().take(NAMED_MAX).map(flag_for)).join(" or ");
@@ -38,11 +38,11 @@ pub(super) async fn key_of(session: &Session<'_>, named: &Named) -> Result<Recur
     if let Some(key) = exact.pop() {
         return Ok(key);
     }
-    if let Some(key) = line_named(session, &partial, id).await? {
+    if let Some(key) = line_named(context, &partial, id).await? {
         return Ok(key);
     }
     let hint = if partial.is_empty() {
-        let all = keys_and_notes(session, named, "").await?;
+        let all = keys_and_notes(context, named, "").await?;
         renamed(&all, id).or_else(|| did_you_mean(id, all.iter().map(|(key, _)| key.id.as_str())))
     } else {
         let mut ids = Vec::from_iter(partial.iter().take(NAMED_MAX).map(|key| key.id.as_str()));
@@ -54,28 +54,28 @@ pub(super) async fn key_of(session: &Session<'_>, named: &Named) -> Result<Recur
         Some(queue) => format!("job scheduler {id} of the queue {queue}"),
         None => format!("{} {id}", kind.unwrap_or_default().noun()),
     };
-    Err(user_error!("there is no {what} in the namespace {}; {hint}", session.namespace))
+    Err(user_error!("there is no {what} in the namespace {}; {hint}", context.namespace))
 }
 
 /// The line `CRONTAB.NAME`, if only one crontab has a line with this name.
 async fn line_named(
-    session: &Session<'_>,
+    context: &Context<'_>,
     keys: &[RecurringKey],
     name: &str,
 ) -> Result<Option<RecurringKey>> {
     let lines = Vec::from_iter(keys.iter().filter(|key| may_be_line(key, name)));
     let [key] = lines[..] else { return Ok(None) };
-    Ok(crontab_of(session, &key.id).await?.map(|_| key.clone()))
+    Ok(crontab_of(context, &key.id).await?.map(|_| key.clone()))
 }
 
 /// The ids of the first lines with this name, of all crontabs.
-pub(in crate::cli) async fn lines_named(session: &Session<'_>, name: &str) -> Result<Vec<String>> {
+pub(in crate::cli) async fn lines_named(context: &Context<'_>, name: &str) -> Result<Vec<String>> {
     let named = Named { id: name.to_owned(), kind: Some(RecurringKind::Schedule), queue: None };
     let mut ids = Vec::new();
-    for (key, _) in keys_and_notes(session, &named, &format!(".{name}")).await? {
+    for (key, _) in keys_and_notes(context, &named, &format!(".{name}")).await? {
         if ids.len() < NAMED_MAX
             && may_be_line(&key, name)
-            && crontab_of(session, &key.id).await?.is_some()
+            && crontab_of(context, &key.id).await?.is_some()
         {
             ids.push(key.id);
         }
@@ -89,9 +89,9 @@ fn may_be_line(key: &RecurringKey, name: &str) -> bool {
 }
 
 /// The name of the crontab of which the schedule is a line.
-pub(super) async fn crontab_of(session: &Session<'_>, id: &str) -> Result<Option<String>> {
-    let (namespace, schedule_id) = (session.namespace.clone(), id.to_owned());
-    Ok(session.call(DescribeScheduleRequest { namespace, schedule_id }).await?.crontab())
+pub(super) async fn crontab_of(context: &Context<'_>, id: &str) -> Result<Option<String>> {
+    let (namespace, schedule_id) = (context.namespace.clone(), id.to_owned());
+    Ok(context.call(DescribeScheduleRequest { namespace, schedule_id }).await?.crontab())
 }
 
 /// A name that a line of a crontab has got later is only in its note, "NAME in PATH".
@@ -113,12 +113,12 @@ fn flag_for(key: &RecurringKey) -> String {
 
 /// All of the named kind and queue that have `search` in their id.
 async fn keys_and_notes(
-    session: &Session<'_>,
+    context: &Context<'_>,
     named: &Named,
     search: &str,
 ) -> Result<Vec<(RecurringKey, String)>> {
     let mut request = ListRecurringWorkRequest {
-        namespace: session.namespace.clone(),
+        namespace: context.namespace.clone(),
         kind: named.kind.unwrap_or_default().into(),
         search: search.to_owned(),
         page_size: PAGE_MAX as i32,
@@ -126,7 +126,7 @@ async fn keys_and_notes(
     };
     let mut keys: Vec<(RecurringKey, String)> = Vec::new();
     loop {
-        let page = session.call(request.clone()).await?;
+        let page = context.call(request.clone()).await?;
         keys.extend(page.work.into_iter().filter_map(|work| Some((work.key?, work.note))));
         if page.next_page_token.is_empty() {
             keys.retain(|(key, _)| {

@@ -8,29 +8,29 @@ use text::log::{on_screen, plain};
 
 use super::POLL_INTERVAL;
 use super::find::{describe, in_words};
+use crate::cli::context::{Context, print, remark};
 use crate::cli::error::{Result, user_error};
 use crate::cli::job::state_of_job;
 use crate::cli::json::object;
 use crate::cli::page::{is_unprintable, printable};
-use crate::cli::session::{Session, print, remark};
 
 pub(super) async fn logs(
-    session: &Session<'_>,
+    context: &Context<'_>,
     key: &RecurringKey,
     run_id: Option<&str>,
     follows: bool,
 ) -> Result<()> {
-    let run = chosen_run(session, key, run_id).await?;
+    let run = chosen_run(context, key, run_id).await?;
     let (mut from, mut lines) = (0, Vec::<String>::new());
     loop {
         // The state comes first, so that no last line can come between the two calls.
-        let is_open = is_open(session, key, &run).await?;
+        let is_open = is_open(context, key, &run).await?;
         let page =
-            session.job_queue(&run.job_queue).logs(ListLogs::starting_at(&run.id, from)).await?;
+            context.job_queue(&run.job_queue).logs(ListLogs::starting_at(&run.id, from)).await?;
         if from < page.removed() {
             remark("[lines that the job has not kept]\n");
         }
-        if session.is_json {
+        if context.is_json {
             lines.extend(page.lines.iter().flat_map(|entry| entry.split('\n')).map(str::to_owned));
         } else if !print(&text(&page.lines))? {
             return Ok(());
@@ -42,10 +42,10 @@ pub(super) async fn logs(
             (false, false) => break,
         }
     }
-    if from == 0 && !session.is_json {
+    if from == 0 && !context.is_json {
         remark(&(printable(&format!("The log of the run {} is empty.", run.id)) + "\n"));
     }
-    session.answer(&object! { "id": run.id, "queue": run.job_queue, "log": lines }, "")
+    context.answer(&object! { "id": run.id, "queue": run.job_queue, "log": lines }, "")
 }
 
 fn text(entries: &[String]) -> String {
@@ -57,17 +57,17 @@ fn text(entries: &[String]) -> String {
 }
 
 async fn chosen_run(
-    session: &Session<'_>,
+    context: &Context<'_>,
     key: &RecurringKey,
     id: Option<&str>,
 ) -> Result<RecurringRun> {
-    let mut runs = describe(session, key).await?.runs.into_iter();
+    let mut runs = describe(context, key).await?.runs.into_iter();
     let found = runs.find(|run| !run.id.is_empty() && id.is_none_or(|id| run.id == id));
     let what = in_words(key);
     Err(match (found, id) {
         (Some(run), _) if run.is_job() => return Ok(run),
         (Some(run), _) => {
-            let why = session.command("why", &[&run.id], &[("--run-id", &run.run_id)]);
+            let why = context.command("why", &[&run.id], &[("--run-id", &run.run_id)]);
             let why = why.unwrap_or_else(|| "steadfast why".to_owned());
             user_error!("the runs of {what} are no jobs, so they have no log; try {why}")
         }
@@ -81,15 +81,15 @@ async fn chosen_run(
 }
 
 /// Whether the log may still grow. It is an error if the job is gone.
-async fn is_open(session: &Session<'_>, key: &RecurringKey, run: &RecurringRun) -> Result<bool> {
-    let mut state = state_of_job(session, &run.job_queue, &run.id).await?;
+async fn is_open(context: &Context<'_>, key: &RecurringKey, run: &RecurringRun) -> Result<bool> {
+    let mut state = state_of_job(context, &run.job_queue, &run.id).await?;
     if state.is_none() {
         // A schedule lists a run a moment before the queue has its job.
-        let runs = describe(session, key).await?.runs;
+        let runs = describe(context, key).await?.runs;
         if runs.iter().any(|listed| listed.id == run.id && listed.outcome() == RunOutcome::Open) {
             return Ok(true);
         }
-        state = state_of_job(session, &run.job_queue, &run.id).await?;
+        state = state_of_job(context, &run.job_queue, &run.id).await?;
     }
     let (queue, id) = (&run.job_queue, &run.id);
     let gone = || user_error!("the queue {queue} no longer keeps the job {id} and its log");

@@ -14,34 +14,34 @@ use std::time::Duration;
 
 use self::find::key_of;
 pub(super) use self::find::lines_named;
+use super::context::Context;
 use super::error::Result;
-use super::session::Session;
 use crate::config::schedule_command::ScheduleCommand;
 
 /// How often a command that waits asks the server.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(super) async fn schedule(session: &Session<'_>, asked: &ScheduleCommand) -> Result<ExitCode> {
+pub(super) async fn schedule(context: &Context<'_>, asked: &ScheduleCommand) -> Result<ExitCode> {
     match asked {
-        ScheduleCommand::List(asked) => show::list(session, asked).await?,
+        ScheduleCommand::List(asked) => show::list(context, asked).await?,
         ScheduleCommand::Show { named, limit } => {
-            show::show(session, &key_of(session, named).await?, *limit).await?;
+            show::show(context, &key_of(context, named).await?, *limit).await?;
         }
         ScheduleCommand::Run { named, wait } => {
-            return change::run(session, &key_of(session, named).await?, *wait).await;
+            return change::run(context, &key_of(context, named).await?, *wait).await;
         }
         ScheduleCommand::Pause { named, reason } => {
             let reason = reason.clone().unwrap_or_default();
-            change::pause(session, &key_of(session, named).await?, reason).await?;
+            change::pause(context, &key_of(context, named).await?, reason).await?;
         }
         ScheduleCommand::Resume(named) => {
-            change::resume(session, &key_of(session, named).await?).await?
+            change::resume(context, &key_of(context, named).await?).await?
         }
         ScheduleCommand::Logs { named, run, follow } => {
-            logs::logs(session, &key_of(session, named).await?, run.as_deref(), *follow).await?;
+            logs::logs(context, &key_of(context, named).await?, run.as_deref(), *follow).await?;
         }
         ScheduleCommand::Set { named, grace, clock_changes } => {
-            change::set(session, &key_of(session, named).await?, *grace, *clock_changes).await?;
+            change::set(context, &key_of(context, named).await?, *grace, *clock_changes).await?;
         }
     }
     Ok(ExitCode::SUCCESS)

@@ -4,22 +4,22 @@ use proto::steadfast::api::v1::{RecurringKey, RecurringKind, RecurringRun};
 use proto::steadfast::jobs::v1::JobState;
 
 use super::find::crontab_of;
+use crate::cli::context::Context;
 use crate::cli::job::state_of_job;
-use crate::cli::session::Session;
 
 /// Says who is missing, if the job of an open run waits for them.
 pub(super) async fn awaited(
-    session: &Session<'_>,
+    context: &Context<'_>,
     key: &RecurringKey,
     run: &RecurringRun,
 ) -> Option<String> {
-    let state = state_of_job(session, &run.job_queue, &run.id).await.ok()??;
+    let state = state_of_job(context, &run.job_queue, &run.id).await.ok()??;
     let waits = matches!(state, JobState::Waiting | JobState::Prioritized);
-    if !waits || session.job_queue(&run.job_queue).clients().await.ok()?.worker_count() > 0 {
+    if !waits || context.job_queue(&run.job_queue).clients().await.ok()?.worker_count() > 0 {
         return None;
     }
     let crontab = match key.kind() {
-        RecurringKind::Schedule => crontab_of(session, &key.id).await.ok()?,
+        RecurringKind::Schedule => crontab_of(context, &key.id).await.ok()?,
         _ => None,
     };
     Some(match crontab {

@@ -9,10 +9,10 @@ use proto::steadfast::api::v1::{
 use text::duration::{precise, rounded};
 
 use super::find::{PAGE_MAX, describe};
+use crate::cli::context::{Context, print};
 use crate::cli::error::Result;
 use crate::cli::json::{Json, extended, given, object};
 use crate::cli::listing::{Item, Listing};
-use crate::cli::session::{Session, print};
 use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::table::fields;
 use crate::cli::words::{counted, of_wire, rfc_3339, word};
@@ -23,10 +23,10 @@ const NEXT_TIMES: usize = 3;
 /// How many runs the chart of `show` has.
 const CHARTED_MAX: usize = 60;
 
-pub(super) async fn list(session: &Session<'_>, asked: &ListRecurring) -> Result<()> {
-    let mut listing = Listing::new(session, asked.limit);
+pub(super) async fn list(context: &Context<'_>, asked: &ListRecurring) -> Result<()> {
+    let mut listing = Listing::new(context, asked.limit);
     let mut request = ListRecurringWorkRequest {
-        namespace: session.namespace.clone(),
+        namespace: context.namespace.clone(),
         kind: asked.kind.unwrap_or_default().into(),
         search: asked.search.clone().unwrap_or_default(),
         only_problems: true,
@@ -35,7 +35,7 @@ pub(super) async fn list(session: &Session<'_>, asked: &ListRecurring) -> Result
     };
     let (mut listed, mut has_more) = (BTreeSet::new(), true);
     while has_more && listing.wanted() > 0 {
-        let mut page = session.call(request.clone()).await?;
+        let mut page = context.call(request.clone()).await?;
         page.work.retain(|work| {
             listed.insert(work.key.clone().map(|key| (key.kind, key.job_queue, key.id)))
         });
@@ -55,22 +55,22 @@ pub(super) async fn list(session: &Session<'_>, asked: &ListRecurring) -> Result
     listing.end(has_more, if_empty)
 }
 
-pub(super) async fn show(session: &Session<'_>, key: &RecurringKey, limit: Limit) -> Result<()> {
-    let mut work = describe(session, key).await?;
-    let mut runs = Listing::new(session, limit);
-    if session.is_json {
+pub(super) async fn show(context: &Context<'_>, key: &RecurringKey, limit: Limit) -> Result<()> {
+    let mut work = describe(context, key).await?;
+    let mut runs = Listing::new(context, limit);
+    if context.is_json {
         work.runs.truncate(runs.wanted());
-        return session.answer(&work.json(session), "");
+        return context.answer(&work.json(context), "");
     }
     let health = work.health.clone().unwrap_or_default();
-    let next = next_times(&work).iter().take(NEXT_TIMES).map(|at| session.time(of_wire(Some(*at))));
-    let success = of_wire(health.last_success_time).map(|at| session.time(Some(at)));
+    let next = next_times(&work).iter().take(NEXT_TIMES).map(|at| context.time(of_wire(Some(*at))));
+    let success = of_wire(health.last_success_time).map(|at| context.time(Some(at)));
     let grace = grace_period(&health).filter(|_| health.grace_period.is_some());
     let all = [
         ("Id", key.id.clone()),
         ("Kind", key.kind_in_words()),
         ("State", state(&work)),
-        ("Problem", problem(session, &work)),
+        ("Problem", problem(context, &work)),
         ("Note", work.note.clone()),
         ("When", work.when.clone()),
         ("Warning", work.warnings.join("\n")),
@@ -79,7 +79,7 @@ pub(super) async fn show(session: &Session<'_>, key: &RecurringKey, limit: Limit
         ("Grace period", grace.map_or_else(|| "until the next due time".to_owned(), precise)),
         ("Durations", chart(&work.runs, CHARTED_MAX)),
     ];
-    print(&(fields(&all, session.style) + "\n"))?;
+    print(&(fields(&all, context.style) + "\n"))?;
     runs.add(&work.runs)?;
     runs.end(false, "It has not run yet.")
 }
@@ -89,10 +89,10 @@ fn next_times(work: &RecurringWork) -> &[proto::Timestamp] {
 }
 
 /// In the user's zone, which may not be the one that the row names for its times.
-fn next_with_zone(session: &Session<'_>, work: &RecurringWork) -> Option<String> {
+fn next_with_zone(context: &Context<'_>, work: &RecurringWork) -> Option<String> {
     let next = of_wire(next_times(work).first().copied())?;
-    let local = next.to_zoned(session.zone.clone());
-    Some(format!("{} {}", session.short_time(Some(next)), local.strftime("%Z")))
+    let local = next.to_zoned(context.zone.clone());
+    Some(format!("{} {}", context.short_time(Some(next)), local.strftime("%Z")))
 }
 
 fn state(work: &RecurringWork) -> String {
@@ -100,7 +100,7 @@ fn state(work: &RecurringWork) -> String {
     format!("{}{}", work.state().word(), if has_paused_itself { ", paused" } else { "" })
 }
 
-fn problem(session: &Session<'_>, work: &RecurringWork) -> String {
+fn problem(context: &Context<'_>, work: &RecurringWork) -> String {
     let Some(health) = work.health.as_ref().filter(|_| work.state().is_problem()) else {
         return String::new();
     };
@@ -110,7 +110,7 @@ fn problem(session: &Session<'_>, work: &RecurringWork) -> String {
             format!("missed {}", counted(health.missed_count, "due time"))
         }
         None => {
-            format!("no success for the due time {}", session.time(of_wire(health.unmet_due_time)))
+            format!("no success for the due time {}", context.time(of_wire(health.unmet_due_time)))
         }
     }
 }
@@ -149,12 +149,12 @@ impl Item for RecurringWork {
         Cut("NOTE"),
     ];
 
-    fn cells(&self, session: &Session<'_>) -> Vec<String> {
+    fn cells(&self, context: &Context<'_>) -> Vec<String> {
         let key = self.key.clone().unwrap_or_default();
         let health = self.health.clone().unwrap_or_default();
         let open = self.runs.iter().find(|run| run.outcome() == RunOutcome::Open);
         let note = match self.state() {
-            RecurringState::Failing | RecurringState::Overdue => problem(session, self),
+            RecurringState::Failing | RecurringState::Overdue => problem(context, self),
             RecurringState::Ok if !self.warnings.is_empty() => self.warnings.join(" "),
             _ => self.note.clone(),
         };
@@ -162,8 +162,8 @@ impl Item for RecurringWork {
             key.id.clone(),
             state(self),
             health.last_run.as_ref().or(open).map_or("none", |run| run.outcome().word()).to_owned(),
-            session.short_time(of_wire(health.last_success_time)),
-            next_with_zone(session, self).unwrap_or_default(),
+            context.short_time(of_wire(health.last_success_time)),
+            next_with_zone(context, self).unwrap_or_default(),
             key.kind_in_words(),
             chart(&self.runs, LISTED_RUNS_MAX),
             self.when.clone(),
@@ -171,18 +171,18 @@ impl Item for RecurringWork {
         ]
     }
 
-    fn json(&self, session: &Session<'_>) -> Json {
+    fn json(&self, context: &Context<'_>) -> Json {
         let health = self.health.clone().unwrap_or_default();
         let next = next_times(self).iter().map(|at| rfc_3339(of_wire(Some(*at))));
-        let problem = problem(session, self);
+        let problem = problem(context, self);
         let more = object! {
             "state": word(self.state().as_str_name(), "RECURRING_STATE_"), "isPaused": self.is_paused,
             "problem": given(&problem), "note": given(&self.note), "when": self.when,
             "warnings": self.warnings, "nextTimes": Vec::from_iter(next),
             "gracePeriodMs": grace_period(&health).map(|grace| grace.as_millis()),
             "lastSuccessAt": rfc_3339(of_wire(health.last_success_time)),
-            "lastRun": health.last_run.as_ref().map(|run| run.json(session)),
-            "runs": Vec::from_iter(self.runs.iter().map(|run| run.json(session))),
+            "lastRun": health.last_run.as_ref().map(|run| run.json(context)),
+            "runs": Vec::from_iter(self.runs.iter().map(|run| run.json(context))),
         };
         json_with_key(&self.key.clone().unwrap_or_default(), &more)
     }
@@ -192,7 +192,7 @@ impl Item for RecurringRun {
     const COLUMNS: &'static [Column] =
         &[Whole("DUE"), Whole("OUTCOME"), Whole("DURATION"), Whole("RUN"), Cut("DETAILS")];
 
-    fn cells(&self, session: &Session<'_>) -> Vec<String> {
+    fn cells(&self, context: &Context<'_>) -> Vec<String> {
         let details = [
             (self.count > 1).then(|| counted(self.count, "due time")),
             given(&self.error).map(str::to_owned),
@@ -200,7 +200,7 @@ impl Item for RecurringRun {
             self.is_manual.then(|| "started by hand".to_owned()),
         ];
         vec![
-            session.short_time(of_wire(self.due_time)),
+            context.short_time(of_wire(self.due_time)),
             self.outcome().word().to_owned(),
             self.duration().map(rounded).unwrap_or_default(),
             self.id.clone(),
@@ -208,7 +208,7 @@ impl Item for RecurringRun {
         ]
     }
 
-    fn json(&self, _: &Session<'_>) -> Json {
+    fn json(&self, _: &Context<'_>) -> Json {
         let time = |time| rfc_3339(of_wire(time));
         object! {
             "id": given(&self.id), "runId": given(&self.run_id), "queue": given(&self.job_queue),

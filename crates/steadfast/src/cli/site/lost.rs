@@ -7,11 +7,11 @@ use engine::values::time::Timestamp;
 use store::AuditEntry;
 use transfer::lost::{Lost, Report};
 
+use crate::cli::context;
 use crate::cli::error::{CommandError, Result};
 use crate::cli::json::{Json, document, given, object, raw};
 use crate::cli::page::Style;
 use crate::cli::print;
-use crate::cli::session;
 use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::table::table;
 use crate::cli::words::{counted, rfc_3339};
@@ -41,7 +41,7 @@ pub(super) async fn lost(asked: &site::Lost, style: Style) -> Result<ExitCode> {
         None => asked.sites.other()?.ok_or(no_old)?,
     };
     let report = transfer::lost::lost(&new, &old).await?;
-    session::print(&match asked.output {
+    context::print(&match asked.output {
         TextOrJson::Json => document(&json(&report)?),
         TextOrJson::Text => text(&report, style),
     })?;

@@ -7,8 +7,8 @@ use proto::steadfast::api::v1::{
 };
 use text::duration::rounded;
 
+use crate::cli::context::Context;
 use crate::cli::json::{Json, given, object};
-use crate::cli::session::Session;
 use crate::cli::words::{counted, of_wire, rfc_3339, word};
 
 /// The line of a namespace names this many kinds.
@@ -16,11 +16,11 @@ const KINDS_MAX: usize = 3;
 
 /// `None` if the server is older than the report, or cannot give it. The other lines say more about such a server.
 pub(super) async fn read(
-    session: &Session<'_>,
+    context: &Context<'_>,
     may_read_server: bool,
 ) -> Option<DescribeStorageResponse> {
-    let namespace = if may_read_server { String::new() } else { session.namespace.clone() };
-    session.call(DescribeStorageRequest { namespace, ..Default::default() }).await.ok()
+    let namespace = if may_read_server { String::new() } else { context.namespace.clone() };
+    context.call(DescribeStorageRequest { namespace, ..Default::default() }).await.ok()
 }
 
 pub(super) fn size(bytes: i64) -> String {

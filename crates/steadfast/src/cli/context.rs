@@ -20,7 +20,7 @@ use super::temporal::{self, Target};
 use crate::config::calling::Calling;
 use crate::config::{Remote, TextOrJson};
 
-pub(super) struct Session<'a> {
+pub(super) struct Context<'a> {
     pub client: Client,
     pub remote: &'a Remote,
     pub namespace: String,
@@ -31,7 +31,7 @@ pub(super) struct Session<'a> {
     pub place: Target,
 }
 
-impl<'a> Session<'a> {
+impl<'a> Context<'a> {
     pub(super) async fn open(calling: &'a Calling, style: Style) -> Result<Self> {
         let Calling { namespace, output, remote } = calling;
         // Temporal's command line reads the same environment variables.
@@ -112,7 +112,7 @@ impl<'a> Session<'a> {
     }
 }
 
-impl Transport for Session<'_> {
+impl Transport for Context<'_> {
     type Error = CommandError;
 
     fn send(&self, method: Method, request: Bytes) -> BoxFuture<'_, Result<Bytes>> {
@@ -125,14 +125,14 @@ impl Transport for Session<'_> {
     }
 }
 
-impl Caller for Session<'_> {
+impl Caller for Context<'_> {
     fn unreadable(&self, _: Method, cause: DecodeError) -> CommandError {
         let status = Status::internal(cause.to_string());
         CommandError::Call { code: status.code(), text: failure(self.remote, &status) }
     }
 }
 
-impl JobCaller for Session<'_> {
+impl JobCaller for Context<'_> {
     type JobError = CommandError;
 
     fn namespace(&self) -> String {
