@@ -1,325 +1,267 @@
 //! `matches`, with patterns in the syntax of RE2.
-//!
-//! The library that searches is small and compiles fast, but knows classes and case only for ASCII. So each pattern is translated for the
-//! text that it will search: of a Unicode class, only the characters of that text remain. Whole classes, with hundreds of ranges, would
-//! use up the work of an expression.
 
-use std::fmt::Write as _;
-
-use regex_lite::RegexBuilder;
-use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, HirKind};
+use regex_automata::nfa::thompson::{Compiler, Config, State, WhichCaptures, pikevm::PikeVM};
+use regex_syntax::ast::{ClassAsciiKind, ErrorKind, parse::Parser};
+use regex_syntax::hir::translate::Translator;
+use regex_syntax::hir::{
+    Class, ClassUnicode, ClassUnicodeRange, Dot, Hir, HirKind, Look, Repetition,
+};
 use text::cut;
 
 use super::failure::Failure;
 use super::work::Work;
 
-/// The sizes that a compiled pattern may have, in bytes.
-const SIZES: [usize; 6] = [1 << 9, 1 << 10, 1 << 11, 1 << 12, 1 << 13, 1 << 14];
 /// To parse one byte of a pattern, or to put one character into a class.
 const CHARACTER_WORK: usize = 64;
 /// To look up a Unicode class.
 const CLASS_WORK: usize = 16 << 10;
+/// For each unit of a pattern's size: to compile it, and to search one byte of the text.
+const COMPILE_WORK: usize = 176;
+const SEARCH_WORK: usize = 8;
+const SIZE_MAX: usize = 900;
+const COMPILED_BYTES_MAX: usize = 1 << 20;
+
+const NO_MEMBERS: &str = "a&&b";
+/// The parser refuses these two.
+const MALFORMED_CODE: &str = r"\x{?}";
+const UNKNOWN_CLASS: &str = r"\p{?}";
+
+thread_local! {
+    /// A new compiler takes longer to allocate its tables than to compile a usual pattern.
+    static COMPILER: Compiler = {
+        let config = Config::new().utf8(false).which_captures(WhichCaptures::None);
+        Compiler::new().configure(config.nfa_size_limit(Some(COMPILED_BYTES_MAX))).clone()
+    };
+}
 
 pub(super) fn matches(text: &str, pattern: &str, work: &mut Work) -> Result<bool, Failure> {
+    let about = |what: &str| format!("the pattern {:?} is {what}", cut(pattern, 40));
+    let invalid = |why: &str| Failure::Undefined(about(&format!("not valid: {why}")));
     work.add(CHARACTER_WORK * pattern.len())?;
-    let translation = Translation {
-        pattern,
-        rest: pattern,
-        text,
-        alphabet: None,
-        ignores_case: vec![false],
-        result: String::new(),
-        work,
-    };
-    let translated = translation.finish()?;
-    // A search takes the length of the text times the compiled size, which `a{400}` makes large. The library does not tell that
-    // size. It only refuses a pattern that exceeds a limit.
-    for size in SIZES {
-        work.add(CHARACTER_WORK * translated.len() + 4 * size)?;
-        match RegexBuilder::new(&translated).size_limit(size).build() {
-            Ok(regex) => {
-                work.add(text.len().saturating_mul(size / 4))?;
-                return Ok(regex.is_match(text));
-            }
-            Err(error) if error.to_string().contains("size limit") => {}
-            Err(error) => return Err(invalid(pattern, &error.to_string())),
-        }
+    let source = Lexer { rest: pattern, text, alphabet: None, work }.respell()?;
+    // The library merges the members of a class one by one, which takes quadratic time.
+    work.add(source.len().saturating_mul(CHARACTER_WORK + source.len() / 64))?;
+    let ast = Parser::new().parse(&source).map_err(|error| match error.kind() {
+        ErrorKind::ClassUnclosed => invalid("a class is not closed"),
+        other => invalid(&other.to_string()),
+    })?;
+    let hir = Translator::new().translate(&source, &ast);
+    let mut hir = hir.map_err(|error| invalid(&error.kind().to_string()))?;
+    if hir.properties().look_set().contains(Look::WordAsciiNegate) {
+        // `\B` also holds between the bytes of a character, so the search must skip whole ones.
+        let sub = Box::new(Hir::dot(Dot::AnyChar));
+        let skip = Hir::repetition(Repetition { min: 0, max: None, greedy: false, sub });
+        hir = Hir::concat(vec![Hir::look(Look::Start), skip, hir]);
     }
-    Err(Failure::Fatal(format!("the pattern {:?} is too large", cut(pattern, 40))))
+    let Some(nfa) = COMPILER.with(|it| it.build_from_hir(&hir).ok()) else {
+        work.add(2 * COMPILED_BYTES_MAX)?;
+        return Err(Failure::Fatal(about("too large")));
+    };
+    let size: usize = nfa.states().iter().map(size).sum();
+    work.add(COMPILE_WORK * size.min(SIZE_MAX) + 2 * nfa.memory_usage())?;
+    if size > SIZE_MAX {
+        return Err(Failure::Fatal(about("too large")));
+    }
+    work.add(text.len().saturating_mul(SEARCH_WORK * size))?;
+    let search = PikeVM::new_from_nfa(nfa).map_err(|error| invalid(&error.to_string()))?;
+    Ok(search.is_match(&mut search.create_cache(), text))
 }
 
-fn invalid(pattern: &str, why: &str) -> Failure {
-    Failure::Undefined(format!("the pattern {:?} is not valid: {why}", cut(pattern, 40)))
+/// A state for a later byte of a character is free: it is only active in place of the first one.
+fn size(state: &State) -> usize {
+    let is_later = |byte: u8| (0x80..0xc0).contains(&byte);
+    match state {
+        State::ByteRange { trans } if is_later(trans.start) => 0,
+        State::Sparse(it) if it.transitions.iter().all(|it| is_later(it.start)) => 0,
+        State::Sparse(it) => 1 + it.transitions.len() / 16,
+        State::Union { alternates } => 1 + alternates.len() / 4,
+        _ => 1,
+    }
 }
 
-/// What stands for one character of the text, or for a position in it.
-enum Atom {
-    Character(char),
-    /// `\p{…}`, within the alphabet.
-    Class(ClassUnicode),
-    /// The letter of an escape that the library knows, such as `\d`.
-    Escape(char),
-}
-
-struct Translation<'t> {
-    pattern: &'t str,
-    rest: &'t str,
-    text: &'t str,
+/// Spells a pattern as `regex-syntax` needs it. It leaves all mistakes for that parser to find.
+struct Lexer<'a> {
+    rest: &'a str,
+    text: &'a str,
     /// The characters of the text in all their cases, once they were needed.
     alphabet: Option<ClassUnicode>,
-    /// The flag `i` of the whole pattern, and of each open group.
-    ignores_case: Vec<bool>,
-    result: String,
-    work: &'t mut Work,
+    work: &'a mut Work,
 }
 
-impl<'t> Translation<'t> {
-    fn finish(mut self) -> Result<String, Failure> {
-        while let Some(next) = self.next() {
+impl<'a> Lexer<'a> {
+    fn respell(mut self) -> Result<String, Failure> {
+        // This may err towards yes, which only costs work. An empty quote can stand among flags.
+        let may_ignore_case =
+            self.rest.split('?').skip(1).any(|after| {
+                after.trim_start_matches(|it| r"msUuxR\QE".contains(it)).starts_with('i')
+            });
+        let (mut result, mut last_flags) = (String::new(), 0..0);
+        while let Some(next) = self.rest.chars().next() {
             match next {
-                '\\' if self.skip("Q") => {
-                    let quoted =
-                        self.until("\\E").unwrap_or_else(|| std::mem::take(&mut self.rest));
-                    quoted.chars().try_for_each(|it| self.write_alone(Atom::Character(it)))?;
+                '\\' if self.skip(r"\Q") => {
+                    let quoted;
+                    (quoted, self.rest) = self.rest.split_once(r"\E").unwrap_or((self.rest, ""));
+                    result.extend(quoted.chars().map(literal));
                 }
-                '\\' => self.escape().and_then(|atom| self.write_alone(atom))?,
-                '[' => self.class()?,
-                '(' => self.open_group(),
-                ')' => self.close_group(),
-                '{' if !self.has_repetition() => self.result.push_str("\\{"),
-                _ if next.is_ascii() => self.result.push(next),
-                _ => self.write_alone(Atom::Character(next))?,
+                '\\' if self.skip(r"\b") => result += r"(?-u:\b)",
+                '\\' if self.skip(r"\B") => result += r"(?-u:\B)",
+                '\\' => result += &self.atom()?,
+                '{' if !is_count(&self.rest[1..]) => result += &self.atom()?,
+                '[' => result += &self.class(may_ignore_case)?,
+                // A repetition after flags, as in `a(?i)*`, applies to what comes before them.
+                '*' | '+' | '?' | '{' if last_flags.end == result.len() => {
+                    let flags = result.split_off(last_flags.start);
+                    result += &self.argument(1).replace('?', "{0,1}");
+                    self.skip("?");
+                    last_flags = result.len()..result.len() + flags.len();
+                    result += &flags;
+                }
+                '(' if self.skip("(?") => {
+                    let start = if last_flags.end == result.len() {
+                        last_flags.start
+                    } else {
+                        result.len()
+                    };
+                    result.extend(["(?", &self.flags()]);
+                    if self.skip(")") {
+                        result.push(')');
+                        last_flags = start..result.len();
+                    }
+                }
+                _ => result += self.take(1),
             }
         }
-        Ok(self.result)
+        Ok(result)
     }
 
-    fn next(&mut self) -> Option<char> {
-        let mut characters = self.rest.chars();
-        let next = characters.next();
-        self.rest = characters.as_str();
-        next
+    /// `-u` would match bytes. It becomes `-U`, which does not change whether a text matches.
+    fn flags(&mut self) -> String {
+        let flags = self.take(self.rest.find(|it| !"imsUuxR-".contains(it)).unwrap_or(0));
+        match flags.split_once('-') {
+            Some((_, off)) if off.contains('u') => flags.replace('U', "").replace('u', "U"),
+            _ => flags.to_owned(),
+        }
+    }
+
+    /// A class has no operators and no inner classes, and `-` is ordinary where it makes no range.
+    fn class(&mut self, may_ignore_case: bool) -> Result<String, Failure> {
+        let opening = self.take(if self.rest.starts_with("[^") { 2 } else { 1 });
+        let (mut classes, mut others, length) = (String::new(), String::new(), self.rest.len());
+        while !self.rest.is_empty() && (self.rest.len() == length || !self.rest.starts_with(']')) {
+            let is_name = |it: char| it.is_ascii_lowercase() || it == '^';
+            let after_name = self.rest.strip_prefix("[:").map(|it| it.trim_start_matches(is_name));
+            let mut member = match after_name.and_then(|it| it.strip_prefix(":]")) {
+                Some(after) => self.take(self.rest.len() - after.len()).to_owned(),
+                None => self.atom()?,
+            };
+            let name = member.strip_prefix("[:").map(|it| it.trim_matches(['^', ':', ']']));
+            if name.is_some_and(|it| ClassAsciiKind::from_name(it).is_none()) {
+                member = UNKNOWN_CLASS.to_owned();
+            } else if !member.starts_with('[') && !self.rest.starts_with("-]") && self.skip("-") {
+                let last = self.atom()?;
+                // The parser refuses a class at the end of a range only if it is an escape.
+                member.extend(["-", if last.starts_with('[') { UNKNOWN_CLASS } else { &last }]);
+                if may_ignore_case && last.len() > 1 {
+                    member = format!("[{}]", self.shrink(&member)?);
+                }
+            }
+            if member.starts_with('[') { classes += &member } else { others += &member }
+        }
+        if !classes.is_empty() && !others.is_empty() {
+            // Otherwise the library would look for the other cases of all of `\W` in `(?i)[\W_]`.
+            others = format!("[{others}]");
+        }
+        Ok(format!("{opening}{classes}{others}{}", self.take(1)))
+    }
+
+    /// A character or an escape. The result begins with `[` if it is a class.
+    fn atom(&mut self) -> Result<String, Failure> {
+        let is_escape = self.skip(r"\");
+        let Some(next) = self.take(1).chars().next() else { return Ok(r"\".to_owned()) };
+        let not = if next.is_ascii_uppercase() { "^" } else { "" };
+        Ok(match next {
+            _ if !is_escape || !next.is_alphanumeric() => literal(next),
+            'd' | 'D' => format!("[{not}0-9]"),
+            's' | 'S' => format!(r"[{not}\t-\r\ ]"),
+            'w' | 'W' => format!("[{not}[:word:]]"),
+            'x' => self.coded(2),
+            'u' => self.coded(4),
+            'U' => self.coded(8),
+            'p' | 'P' => {
+                self.work.add(CLASS_WORK)?;
+                let name = self.argument(1);
+                let not = if (next == 'P') == name.starts_with("{^") { "" } else { "^" };
+                format!("[{not}{}]", self.shrink(&format!(r"\p{}", name.replacen("{^", "{", 1)))?)
+            }
+            _ => format!(r"\{next}"),
+        })
+    }
+
+    /// Leaves only the text's characters in a member of a class. All of `\pL` has hundreds of
+    /// states, and to find the other cases of a wide range takes milliseconds.
+    fn shrink(&mut self, member: &str) -> Result<String, Failure> {
+        let mut class = match regex_syntax::parse(&format!("[{member}]")).map(Hir::into_kind) {
+            Ok(HirKind::Class(Class::Unicode(class))) if !class.is_ascii() => class,
+            Err(_) if member.starts_with(r"\p") => return Ok(UNKNOWN_CLASS.to_owned()),
+            _ => return Ok(member.to_owned()),
+        };
+        if self.alphabet.is_none() {
+            self.work.add(self.text.len().saturating_mul(CHARACTER_WORK))?;
+        }
+        let alphabet = self.alphabet.get_or_insert_with(|| {
+            let mut all = ClassUnicode::new(self.text.chars().map(|it| match it {
+                // Han and Hangul have no cases, and need fewer states as a whole.
+                '\u{4e00}'..='\u{9fff}' => ClassUnicodeRange::new('\u{4e00}', '\u{9fff}'),
+                '\u{ac00}'..='\u{d7a3}' => ClassUnicodeRange::new('\u{ac00}', '\u{d7a3}'),
+                _ => ClassUnicodeRange::new(it, it),
+            }));
+            all.case_fold_simple();
+            all
+        });
+        let characters: usize = alphabet.iter().map(ClassUnicodeRange::len).sum();
+        self.work.add(CHARACTER_WORK * characters.min(self.text.len()))?;
+        class.intersect(alphabet);
+        let ranges = class.iter().map(|it| literal(it.start()) + "-" + &literal(it.end()));
+        Ok(if class.ranges().is_empty() { NO_MEMBERS.to_owned() } else { ranges.collect() })
+    }
+
+    /// The character whose code follows in hexadecimal digits.
+    fn coded(&mut self, digits: usize) -> String {
+        let code = self.argument(digits);
+        let braced = code.strip_prefix('{').and_then(|it| it.strip_suffix('}'));
+        let code = braced.or((code.len() == digits).then_some(code));
+        let character = code.and_then(|it| char::from_u32(u32::from_str_radix(it, 16).ok()?));
+        character.map_or_else(|| MALFORMED_CODE.to_owned(), literal)
+    }
+
+    /// What follows in braces, with them, or else this many characters.
+    fn argument(&mut self, length: usize) -> &'a str {
+        let braced = || 1 + self.rest.chars().take_while(|it| *it != '}').count();
+        self.take(if self.rest.starts_with('{') { braced() } else { length })
+    }
+
+    fn take(&mut self, characters: usize) -> &'a str {
+        let (taken, rest) =
+            self.rest.split_at(self.rest.chars().take(characters).map(char::len_utf8).sum());
+        self.rest = rest;
+        taken
     }
 
     fn skip(&mut self, prefix: &str) -> bool {
         self.rest.strip_prefix(prefix).map(|rest| self.rest = rest).is_some()
     }
-
-    /// What comes before `end`. Skips both.
-    fn until(&mut self, end: &str) -> Option<&'t str> {
-        let (before, rest) = self.rest.split_once(end)?;
-        self.rest = rest;
-        Some(before)
-    }
-
-    /// What follows in braces, or else this many bytes.
-    fn argument(&mut self, bytes: usize) -> Option<&'t str> {
-        if self.skip("{") {
-            return self.until("}");
-        }
-        let (argument, rest) = self.rest.split_at_checked(bytes)?;
-        self.rest = rest;
-        Some(argument)
-    }
-
-    /// After `{`. In RE2, that is an ordinary character unless a count follows.
-    fn has_repetition(&self) -> bool {
-        let after = self.rest.trim_start_matches(|it: char| it.is_ascii_digit() || it == ',');
-        self.rest.starts_with(|it: char| it.is_ascii_digit()) && after.starts_with('}')
-    }
-
-    fn ignores_case(&self) -> bool {
-        self.ignores_case.last() == Some(&true)
-    }
-
-    fn open_group(&mut self) {
-        self.result.push('(');
-        let mut ignores_case = self.ignores_case();
-        if let Some(rest) = self.rest.strip_prefix('?') {
-            let after = rest.trim_start_matches(['i', 'm', 's', 'U', 'u', 'x', 'R', '-']);
-            let flags = &rest[..rest.len() - after.len()];
-            let (on, off) = flags.split_once('-').unwrap_or((flags, ""));
-            ignores_case = (ignores_case || on.contains('i')) && !off.contains('i');
-            // Flags without a group hold for the rest of the group around them.
-            if let Some(outer) = self.ignores_case.last_mut().filter(|_| after.starts_with(')')) {
-                *outer = ignores_case;
-            }
-        }
-        self.ignores_case.push(ignores_case);
-    }
-
-    fn close_group(&mut self) {
-        self.result.push(')');
-        self.ignores_case.pop();
-    }
-
-    /// After `\`.
-    fn escape(&mut self) -> Result<Atom, Failure> {
-        let pattern = self.pattern;
-        let malformed = || invalid(pattern, "an escape is malformed");
-        Ok(Atom::Character(match self.next().ok_or_else(malformed)? {
-            letter @ ('p' | 'P') => {
-                let name = self.argument(1).ok_or_else(malformed)?;
-                let positive = name.strip_prefix('^');
-                let is_negated = (letter == 'P') != positive.is_some();
-                return self.named_class(positive.unwrap_or(name), is_negated).map(Atom::Class);
-            }
-            'x' => self.coded(2).ok_or_else(malformed)?,
-            'u' => self.coded(4).ok_or_else(malformed)?,
-            'U' => self.coded(8).ok_or_else(malformed)?,
-            'a' => '\x07',
-            'f' => '\x0c',
-            'n' => '\n',
-            'r' => '\r',
-            't' => '\t',
-            'v' => '\x0b',
-            letter if letter.is_alphanumeric() => return Ok(Atom::Escape(letter)),
-            punctuation => punctuation,
-        }))
-    }
-
-    /// The character whose code follows in hexadecimal digits.
-    fn coded(&mut self, digits: usize) -> Option<char> {
-        char::from_u32(u32::from_str_radix(self.argument(digits)?, 16).ok()?)
-    }
-
-    fn named_class(&mut self, name: &str, is_negated: bool) -> Result<ClassUnicode, Failure> {
-        self.work.add(CLASS_WORK)?;
-        let parsed = regex_syntax::parse(&format!("\\p{{{name}}}")).map(|it| it.into_kind());
-        let whole = match parsed {
-            Ok(HirKind::Class(Class::Unicode(class))) => class,
-            Ok(HirKind::Literal(only)) => class_of(String::from_utf8_lossy(&only.0).chars()),
-            _ => return Err(invalid(self.pattern, "it names an unknown Unicode class")),
-        };
-        let class = self.in_text(&whole)?;
-        if !is_negated {
-            return Ok(class);
-        }
-        let mut others = self.alphabet()?;
-        others.difference(&class);
-        Ok(others)
-    }
-
-    /// After `[`. In RE2, a class contains no class, and `-` is an ordinary character where it makes no range.
-    fn class(&mut self) -> Result<(), Failure> {
-        let opening = if self.skip("^") { "[^" } else { "[" };
-        self.result.push_str(opening);
-        let mut is_first = true;
-        while is_first || !self.skip("]") {
-            is_first = false;
-            if let Some(name) = self.ascii_class() {
-                self.result.extend(["[:", name, ":]"]);
-                continue;
-            }
-            match self.member()? {
-                Atom::Character(first) if !self.rest.starts_with("-]") && self.skip("-") => {
-                    match self.member()? {
-                        Atom::Character(last) if first <= last => self.write_range(first, last)?,
-                        _ => return Err(invalid(self.pattern, "a range is malformed")),
-                    }
-                }
-                atom => self.write_member(atom)?,
-            }
-        }
-        self.result.push(']');
-        Ok(())
-    }
-
-    /// The name in a class such as `[:alpha:]`, if one follows.
-    fn ascii_class(&mut self) -> Option<&'t str> {
-        let inside = self.rest.strip_prefix("[:")?;
-        let after = inside.trim_start_matches(|it: char| it.is_ascii_lowercase() || it == '^');
-        self.rest = after.strip_prefix(":]")?;
-        Some(&inside[..inside.len() - after.len()])
-    }
-
-    fn member(&mut self) -> Result<Atom, Failure> {
-        match self.next() {
-            Some('\\') => self.escape(),
-            Some(character) => Ok(Atom::Character(character)),
-            None => Err(invalid(self.pattern, "a class is not closed")),
-        }
-    }
-
-    fn write_alone(&mut self, atom: Atom) -> Result<(), Failure> {
-        let is_class = match atom {
-            Atom::Character(character) => self.ignores_case() && !character.is_ascii(),
-            Atom::Class(_) => true,
-            Atom::Escape(_) => false,
-        };
-        self.result.extend(is_class.then_some('['));
-        self.write_member(atom)?;
-        self.result.extend(is_class.then_some(']'));
-        Ok(())
-    }
-
-    fn write_member(&mut self, atom: Atom) -> Result<(), Failure> {
-        match atom {
-            Atom::Character(character) => return self.write_range(character, character),
-            Atom::Escape(letter) => self.result.extend(['\\', letter]),
-            Atom::Class(class) if class.ranges().is_empty() => {
-                // A class must have a member. One that the text lacks does no harm.
-                let mut absent = self.alphabet()?;
-                absent.negate();
-                absent.iter().take(1).for_each(|range| self.write(range.start(), range.start()));
-            }
-            Atom::Class(class) => class.iter().for_each(|it| self.write(it.start(), it.end())),
-        }
-        Ok(())
-    }
-
-    fn write_range(&mut self, first: char, last: char) -> Result<(), Failure> {
-        self.write(first, last);
-        if self.ignores_case() && !last.is_ascii() {
-            let cases = self.in_text(&ClassUnicode::new([ClassUnicodeRange::new(first, last)]))?;
-            cases.iter().for_each(|range| self.write(range.start(), range.end()));
-        }
-        Ok(())
-    }
-
-    fn write(&mut self, first: char, last: char) {
-        self.write_character(first);
-        if last != first {
-            self.result.push('-');
-            self.write_character(last);
-        }
-    }
-
-    fn write_character(&mut self, character: char) {
-        if character.is_alphanumeric() {
-            self.result.push(character);
-        } else {
-            // A write to memory cannot fail.
-            let _ = write!(self.result, "\\x{{{:x}}}", u32::from(character));
-        }
-    }
-
-    /// The characters of the alphabet that a class matches under the current flags.
-    fn in_text(&mut self, class: &ClassUnicode) -> Result<ClassUnicode, Failure> {
-        let mut found = self.alphabet()?;
-        found.intersect(class);
-        if self.ignores_case() {
-            found.case_fold_simple();
-        }
-        Ok(found)
-    }
-
-    /// Counts the work of a pass over it.
-    fn alphabet(&mut self) -> Result<ClassUnicode, Failure> {
-        if self.alphabet.is_none() {
-            self.work.add(self.text.len().saturating_mul(CHARACTER_WORK))?;
-        }
-        let alphabet = self.alphabet.get_or_insert_with(|| {
-            let mut characters = class_of(self.text.chars());
-            characters.case_fold_simple();
-            characters
-        });
-        self.work
-            .add(CHARACTER_WORK * alphabet.iter().map(ClassUnicodeRange::len).sum::<usize>())?;
-        Ok(alphabet.clone())
-    }
 }
 
-fn class_of(characters: impl Iterator<Item = char>) -> ClassUnicode {
-    ClassUnicode::new(characters.map(|it| ClassUnicodeRange::new(it, it)))
+/// After `{`, which is an ordinary character unless a count follows.
+fn is_count(rest: &str) -> bool {
+    let after = rest.trim_start_matches(|it: char| it.is_ascii_digit() || it == ',');
+    rest.starts_with(|it: char| it.is_ascii_digit()) && after.starts_with('}')
+}
+
+fn literal(character: char) -> String {
+    if character.is_alphanumeric() {
+        character.into()
+    } else {
+        character.escape_unicode().collect()
+    }
 }

@@ -1,4 +1,5 @@
 mod inngest;
+mod patterns;
 
 use serde_json::{Value, json};
 
