@@ -19,6 +19,12 @@ suite('errors that nothing catches', (it) => {
     });
   }
 
+  it('only a microtask outside runs ends the process', async (stage) => {
+    const program = launch(stage, 'leaking.js', 'microtask');
+    assert.deepEqual([await program.exited, program.stdout], [1, 'survived\n'], program.stderr);
+    assert.match(program.stderr, /of the application/);
+  });
+
   it('warnings that cannot be printed do not end the process', async (stage) => {
     const program = launch(stage, 'warning.js');
     await once(program.child.stderr.destroy(), 'close');

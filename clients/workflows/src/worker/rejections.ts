@@ -9,6 +9,8 @@ import { type Claimant, intercept } from './uncaught.js';
 /** `onError` belongs to the application, and so do the errors that it leaves uncaught. */
 const outside = new AsyncResource('Report');
 const claimed = new WeakMap<Promise<unknown>, ScopedRun>();
+/** Marks the wrapper, so that other copies of this package add none. */
+const WRAPPED = Symbol.for('steadfast-workflows.microtasks');
 
 const claimant: Claimant = {
   rejection(reason, promise) {
@@ -39,6 +41,26 @@ const claimant: Claimant = {
 /** It stays in force after a worker's stop, because the code of aborted steps may still run. */
 export function guardProcess(): void {
   intercept(claimant);
+  guardMicrotasks();
+}
+
+/** Node.js leaves the async context of a microtask before it reports the microtask's exception. */
+function guardMicrotasks(): void {
+  const original = globalThis.queueMicrotask;
+  if (WRAPPED in original) return;
+  function queueMicrotask(callback: () => void): void {
+    const scope = currentScope();
+    if (!scope || typeof callback !== 'function') return original(callback);
+    original(() => {
+      try {
+        callback();
+      } catch (error) {
+        report(scope, 'a callback has thrown', error);
+      }
+    });
+  }
+  // Fake timers recognise their own function by its properties.
+  globalThis.queueMicrotask = Object.assign(queueMicrotask, original, { [WRAPPED]: true });
 }
 
 /** A scope for code that runs without its workflow's function, such as an activity. */

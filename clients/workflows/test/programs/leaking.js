@@ -1,6 +1,7 @@
 // Two copies of the package serve a leaky run. Then the application leaves an error uncaught.
 // The arguments are the task queue, the kind of that error, and whether the application listens.
 
+import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import * as sdk from '../../dist/index.js';
 import checkLeaks from './leaks.cjs';
@@ -27,5 +28,6 @@ console.log('survived');
 setTimeout(() => {
   const error = new Error('of the application');
   if (event === 'uncaughtException') throw error;
-  void Promise.reject(error);
+  if (event === 'microtask') queueMicrotask(() => assert.fail(error));
+  else void Promise.reject(error);
 });

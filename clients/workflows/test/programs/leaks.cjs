@@ -7,6 +7,8 @@ const EXPECTED = [
   'abort listener',
   'activity',
   'forgotten branch',
+  'microtask of a run',
+  'microtask of a step',
   'socket',
   'step',
   'timer',
@@ -28,6 +30,8 @@ const throwsInTimer = () =>
     }),
   );
 
+const throwInMicrotask = (owner) => queueMicrotask(() => raise(new Error(`microtask of ${owner}`)));
+
 const throwsInSocket = () =>
   new Promise((resolve) => {
     const server = net
@@ -48,6 +52,8 @@ async function leaky(ctx) {
   await ctx.step('rejects', () => void Promise.reject(new Error('step')));
   await ctx.step('rejects with nothing', () => void Promise.reject());
   await ctx.step('sets a timer', throwsInTimer);
+  throwInMicrotask('a run');
+  await ctx.step('queues a microtask', () => throwInMicrotask('a step'));
   await ctx.step('opens a socket', throwsInSocket);
   await ctx.step('listens', throwsAtAbort, { timeout: 1, retry: { attempts: 1 } }).catch(() => {});
   await ctx.activity('leak');
