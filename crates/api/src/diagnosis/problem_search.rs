@@ -340,7 +340,11 @@ impl Diagnosis<'_> {
         kind: ProblemKind,
     ) -> Result<Problems, WireError> {
         let recent = Filter::And(vec![ended.clone(), closed_recently(status, now)]);
-        let (groups, mut problems) = self.groups(recent).await?;
+        let (groups, mut problems) = match kind {
+            // These runs have one problem and no activity, and each attribute costs a lookup for each run.
+            ProblemKind::FailedFunctions => self.groups_by(recent, &[Column::WorkflowType]).await?,
+            _ => self.groups(recent).await?,
+        };
         for (index, counted) in groups.iter().enumerate() {
             if index == EXAMINED_MAX || problems.listed.len() > max {
                 problems.is_complete = false;
@@ -366,16 +370,25 @@ impl Diagnosis<'_> {
         self,
         filter: Filter,
     ) -> Result<(Vec<Counted>, Problems), WireError> {
-        let by_error = columns();
+        let [by_activity @ .., _] = columns();
+        self.groups_by(filter, &by_activity).await
+    }
+
+    /// As [`Self::groups`], by these columns and the error.
+    async fn groups_by(
+        self,
+        filter: Filter,
+        columns: &[Column],
+    ) -> Result<(Vec<Counted>, Problems), WireError> {
+        let by_error = [columns, &[attribute(PROBLEM_ERROR)]].concat();
         if let Some(groups) = self.count_by(&filter, &by_error).await? {
             return Ok((
                 take_turns(by_form(groups)),
                 Problems { is_complete: true, ..Problems::default() },
             ));
         }
-        let [by_activity @ .., _] = &by_error;
         let (mut groups, mut problems) = (Vec::new(), Problems::default());
-        if let Some(coarse) = self.count_by(&filter, by_activity).await? {
+        if let Some(coarse) = self.count_by(&filter, columns).await? {
             for counted in coarse.iter().take(SPLIT_MAX) {
                 match self.count_by(&counted.filter(filter.clone()), &by_error).await? {
                     Some(errors) if errors.len() <= ERRORS_MAX => groups.extend(errors),

@@ -58,13 +58,15 @@ impl Diagnosis<'_> {
         let (unserved, behind_jobs): (Vec<_>, Vec<_>) =
             unserved.partition(|it| it.job_queue.is_empty());
         let schedules = search(ProblemKind::Schedules, SCHEDULES_MAX).await;
-        let mut job_queues = self.job_queues_with(behind_jobs, server).await;
+        let (mut job_queues, functions) = tokio::join!(
+            self.job_queues_with(behind_jobs, server),
+            search(ProblemKind::FailedFunctions, LISTED_MAX),
+        );
         if let (Ok(of_queues), Ok(schedules)) = (&mut job_queues, &schedules) {
             // Both searches find a scheduler that has stopped and is overdue.
             of_queues.retain(|row| schedules.iter().all(|it| it.recurring != row.recurring));
         }
         let stuck_functions = search(ProblemKind::StuckFunctions, FUNCTIONS_MAX).await;
-        let functions = search(ProblemKind::FailedFunctions, LISTED_MAX).await;
         let mut failure = None;
         for found in [
             stuck_ones,
