@@ -55,7 +55,7 @@ async fn serve(
     if let Ok(batch) = serde_json::from_slice::<Vec<&RawValue>>(&body) {
         return answer_batch(service, head, batch).await;
     }
-    service.answer(Request::from_parts(head, Body::from(body))).await.map(Body::new)
+    service.answer(Request::from_parts(head, body)).await.map(Body::new)
 }
 
 /// Version 2025-03-26 of the protocol has batches, which its library does not take.
@@ -67,7 +67,7 @@ async fn answer_batch(service: Service, head: Parts, batch: Vec<&RawValue>) -> R
     }
     let mut answers = Vec::new();
     for message in batch {
-        let request = Request::from_parts(head.clone(), Body::from(message.get().to_owned()));
+        let request = Request::from_parts(head.clone(), Bytes::from(message.get().to_owned()));
         let response = service.clone().answer(request).await;
         // A notification gets no answer.
         if response.status() != StatusCode::ACCEPTED {

@@ -1,13 +1,14 @@
 //! The protocol. A service keeps nothing between two requests, so any node answers any request.
 
 use std::convert::Infallible;
-use std::fmt::Display;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use client::BoxFuture;
 use http::header::ACCEPT;
 use http::{HeaderValue, Request, Response};
-use http_body::Body;
+use http_body_util::Full;
+use http_body_util::combinators::BoxBody;
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, Implementation,
     ListToolsResult, PaginatedRequestParams, ServerCapabilities, ServerConfig,
@@ -34,37 +35,37 @@ pub enum ServeError {
 
 impl Service {
     /// Answers one request of the transport Streamable HTTP. The port must have checked its `Host` and its `Origin`.
-    pub async fn answer<B>(
+    pub fn answer(
         self,
-        mut request: Request<B>,
-    ) -> Response<impl Body<Data = Bytes, Error = Infallible> + Send + 'static>
-    where
-        B: Body + Send + 'static,
-        B::Error: Display,
-    {
-        // The answer is always JSON, so curl need not say that it also takes events.
-        let both = HeaderValue::from_static("application/json, text/event-stream");
-        request.headers_mut().insert(ACCEPT, both);
-        let config = StreamableHttpServerConfig::default()
-            .with_legacy_session_mode(false)
-            .with_json_response(true)
-            .with_max_request_body_bytes(REQUEST_MAX)
-            .disable_allowed_hosts();
-        let sessions = Arc::new(NeverSessionManager::default());
-        let service = StreamableHttpService::new(move || Ok(self.clone()), sessions, config);
-        service.handle(request).await
+        mut request: Request<Bytes>,
+    ) -> BoxFuture<'static, Response<BoxBody<Bytes, Infallible>>> {
+        Box::pin(async move {
+            // The answer is always JSON, so curl need not say that it also takes events.
+            let both = HeaderValue::from_static("application/json, text/event-stream");
+            request.headers_mut().insert(ACCEPT, both);
+            let config = StreamableHttpServerConfig::default()
+                .with_legacy_session_mode(false)
+                .with_json_response(true)
+                .with_max_request_body_bytes(REQUEST_MAX)
+                .disable_allowed_hosts();
+            let sessions = Arc::new(NeverSessionManager::default());
+            let service = StreamableHttpService::new(move || Ok(self.clone()), sessions, config);
+            service.handle(request.map(Full::new)).await
+        })
     }
 
     /// Serves the standard input until it ends. Nothing else may write to the standard output.
     ///
     /// # Errors
     /// If the other side does not speak the protocol.
-    pub async fn serve_standard_input(self) -> Result<(), ServeError> {
-        match self.serve(rmcp::transport::stdio()).await {
-            Ok(running) => running.waiting().await.map(drop).map_err(ServeError::Task),
-            Err(ServerInitializeError::ConnectionClosed(_)) => Ok(()),
-            Err(error) => Err(ServeError::Handshake(Box::new(error))),
-        }
+    pub fn serve_standard_input(self) -> BoxFuture<'static, Result<(), ServeError>> {
+        Box::pin(async move {
+            match self.serve(rmcp::transport::stdio()).await {
+                Ok(running) => running.waiting().await.map(drop).map_err(ServeError::Task),
+                Err(ServerInitializeError::ConnectionClosed(_)) => Ok(()),
+                Err(error) => Err(ServeError::Handshake(Box::new(error))),
+            }
+        })
     }
 
     fn instructions(&self) -> String {
