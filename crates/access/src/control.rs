@@ -8,6 +8,7 @@ use base::digest::Digest;
 use clock::wall_time;
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
+use futures_util::future::BoxFuture;
 use http::HeaderValue;
 use node::outbound::callback_tokens::CallbackTokens;
 use node::registry::{Registries, Registry};
@@ -96,48 +97,58 @@ impl From<SettingError> for OpenError {
 
 impl AccessControl {
     /// Without options, every caller may do everything.
-    pub async fn open(
-        registries: &Registries,
-        options: Option<&AccessOptions>,
-    ) -> Result<Self, OpenError> {
-        let revisions = Arc::<Revisions>::default();
-        let changed = Arc::clone(&revisions);
-        let accounts = Registry::open_with(registries, move |_, _| changed.advance());
-        let accounts = accounts.await?;
-        let (passwords, stream_tokens) =
-            (Passwords::default(), StreamTokens::open(registries).await?);
-        let mut control = Self { accounts, passwords, revisions, stream_tokens, on: None };
-        if let Some(options) = options {
-            let tokens = match options.jwt.clone() {
-                Some(jwt) => Some(Tokens::open(jwt, Arc::clone(&control.revisions)).await?),
-                None => None,
-            };
-            control.on =
-                Some(On { tokens, callback_tokens: CallbackTokens::open(registries).await? });
-        }
-        Ok(control)
+    pub fn open<'a>(
+        registries: &'a Registries,
+        options: Option<&'a AccessOptions>,
+    ) -> BoxFuture<'a, Result<Self, OpenError>> {
+        Box::pin(async move {
+            let revisions = Arc::<Revisions>::default();
+            let changed = Arc::clone(&revisions);
+            let accounts = Registry::open_with(registries, move |_, _| changed.advance());
+            let accounts = accounts.await?;
+            let (passwords, stream_tokens) =
+                (Passwords::default(), StreamTokens::open(registries).await?);
+            let mut control = Self { accounts, passwords, revisions, stream_tokens, on: None };
+            if let Some(options) = options {
+                let tokens = match options.jwt.clone() {
+                    Some(jwt) => Some(Tokens::open(jwt, Arc::clone(&control.revisions)).await?),
+                    None => None,
+                };
+                control.on =
+                    Some(On { tokens, callback_tokens: CallbackTokens::open(registries).await? });
+            }
+            Ok(control)
+        })
     }
 
     /// Creates the first admin if no account has that role, or if the operator asks for it.
     ///
     /// # Errors
     /// If the store cannot be written, or an account with other roles has its name.
-    pub async fn set_up(&self, first: &FirstAdmin) -> Result<Option<NewAdmin>, WireError> {
-        if !first.reset && super::changes::has_admin(&self.accounts()) {
-            return Ok(None);
-        }
-        let (admin, writes) = first.make(&self.passwords, wall_time()).await?;
-        let create = |all: &Accounts| match writes.iter().find(|(name, _)| all.get(name).is_some())
-        {
-            // Nodes start together, and another one was faster.
-            _ if !first.reset && super::changes::has_admin(all) => Ok((false, Vec::new())),
-            Some((name, _)) if !first.reset => Err(Rejection::FailedPrecondition(format!(
-                "the server has no admin, and {name} exists with other roles; --reset-admin replaces it"
-            ))),
-            _ => Ok((true, writes.clone())),
-        };
-        let is_created = self.accounts.change(|all| create(all).map_err(WireError::from)).await?;
-        Ok(is_created.then_some(admin))
+    pub fn set_up<'a>(
+        &'a self,
+        first: &'a FirstAdmin,
+    ) -> BoxFuture<'a, Result<Option<NewAdmin>, WireError>> {
+        Box::pin(async move {
+            if !first.reset && super::changes::has_admin(&self.accounts()) {
+                return Ok(None);
+            }
+            let (admin, writes) = first.make(&self.passwords, wall_time()).await?;
+            let create = |all: &Accounts| match writes
+                .iter()
+                .find(|(name, _)| all.get(name).is_some())
+            {
+                // Nodes start together, and another one was faster.
+                _ if !first.reset && super::changes::has_admin(all) => Ok((false, Vec::new())),
+                Some((name, _)) if !first.reset => Err(Rejection::FailedPrecondition(format!(
+                    "the server has no admin, and {name} exists with other roles; --reset-admin replaces it"
+                ))),
+                _ => Ok((true, writes.clone())),
+            };
+            let is_created =
+                self.accounts.change(|all| create(all).map_err(WireError::from)).await?;
+            Ok(is_created.then_some(admin))
+        })
     }
 
     /// Removes the API keys of a deleted namespace, and all roles in it. They allow nothing any more, so a failure can wait
@@ -157,10 +168,12 @@ impl AccessControl {
     }
 
     /// Reads the keys for tokens again and again. Returns at once if there are none.
-    pub async fn keep_keys_fresh(self: Arc<Self>) {
-        if let Some(On { tokens: Some(tokens), .. }) = &self.on {
-            tokens.keep_fresh().await;
-        }
+    pub fn keep_keys_fresh(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            if let Some(On { tokens: Some(tokens), .. }) = &self.on {
+                tokens.keep_fresh().await;
+            }
+        })
     }
 
     /// `None` if access control is off.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use base::digest::Digest;
 use base::hash::HashMap;
 use engine::values::time::Timestamp;
+use futures_util::future::BoxFuture;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Validation, decode, decode_header};
 use node::registry::namespaces::SYSTEM_NAMESPACE;
@@ -88,51 +89,53 @@ impl Token {
 ///
 /// # Errors
 /// What is wrong with the token.
-pub(crate) async fn verify(
-    token: &str,
-    keys: &Arc<KeySet>,
-    audiences: &[String],
-    issuers: &[String],
-) -> Result<(Value, Arc<Signer>), Unknown> {
-    signatures::install();
-    let header = decode_header(token).map_err(|_| Unknown::TokenMalformed)?;
-    let mut validation = Validation::new(header.alg);
-    validation.validate_exp = false;
-    validation.validate_nbf = true;
-    validation.leeway = CLOCK_AHEAD_MAX;
-    validation.validate_aud = !audiences.is_empty();
-    validation.required_spec_claims.clear();
-    if !audiences.is_empty() {
-        validation.set_audience(audiences);
-        validation.required_spec_claims.insert("aud".to_owned());
-    }
-    if !issuers.is_empty() {
-        validation.set_issuer(issuers);
-        validation.required_spec_claims.insert("iss".to_owned());
-    }
-    let found = keys.find(&header.kid.ok_or(Unknown::TokenMalformed)?).await;
-    let mut refusal = if keys.is_complete() { Unknown::TokenKey } else { Unknown::KeysUnread };
-    // Two providers may use the same id.
-    for signer in found {
-        let Some(key) = signer.key() else { continue };
-        match decode::<Value>(token, &key, &validation) {
-            // The library also accepts a list that contains the issuer.
-            Ok(decoded) if !issuers.is_empty() && !decoded.claims["iss"].is_string() => {
-                return Err(Unknown::TokenIssuer);
-            }
-            // Another source may list the same key for this issuer.
-            Ok(decoded) if !signer.signs_for(&decoded.claims, issuers) => {
-                refusal = Unknown::TokenIssuer;
-                continue;
-            }
-            Ok(decoded) => return Ok((decoded.claims, signer)),
-            Err(error) => refusal = why(error.kind()),
+pub(crate) fn verify<'a>(
+    token: &'a str,
+    keys: &'a Arc<KeySet>,
+    audiences: &'a [String],
+    issuers: &'a [String],
+) -> BoxFuture<'a, Result<(Value, Arc<Signer>), Unknown>> {
+    Box::pin(async move {
+        signatures::install();
+        let header = decode_header(token).map_err(|_| Unknown::TokenMalformed)?;
+        let mut validation = Validation::new(header.alg);
+        validation.validate_exp = false;
+        validation.validate_nbf = true;
+        validation.leeway = CLOCK_AHEAD_MAX;
+        validation.validate_aud = !audiences.is_empty();
+        validation.required_spec_claims.clear();
+        if !audiences.is_empty() {
+            validation.set_audience(audiences);
+            validation.required_spec_claims.insert("aud".to_owned());
         }
-        if refusal != Unknown::TokenSignature {
-            break;
+        if !issuers.is_empty() {
+            validation.set_issuer(issuers);
+            validation.required_spec_claims.insert("iss".to_owned());
         }
-    }
-    Err(refusal)
+        let found = keys.find(&header.kid.ok_or(Unknown::TokenMalformed)?).await;
+        let mut refusal = if keys.is_complete() { Unknown::TokenKey } else { Unknown::KeysUnread };
+        // Two providers may use the same id.
+        for signer in found {
+            let Some(key) = signer.key() else { continue };
+            match decode::<Value>(token, &key, &validation) {
+                // The library also accepts a list that contains the issuer.
+                Ok(decoded) if !issuers.is_empty() && !decoded.claims["iss"].is_string() => {
+                    return Err(Unknown::TokenIssuer);
+                }
+                // Another source may list the same key for this issuer.
+                Ok(decoded) if !signer.signs_for(&decoded.claims, issuers) => {
+                    refusal = Unknown::TokenIssuer;
+                    continue;
+                }
+                Ok(decoded) => return Ok((decoded.claims, signer)),
+                Err(error) => refusal = why(error.kind()),
+            }
+            if refusal != Unknown::TokenSignature {
+                break;
+            }
+        }
+        Err(refusal)
+    })
 }
 
 fn why(error: &ErrorKind) -> Unknown {

@@ -21,13 +21,13 @@ impl PeerRequest for IsOpen {
 
 impl Frontend {
     /// `None` if the owner cannot be asked, or cannot read the execution.
-    pub async fn is_open(
-        &self,
-        namespace: &Arc<Namespace>,
+    pub fn is_open<'a>(
+        &'a self,
+        namespace: &'a Arc<Namespace>,
         kind: Kind,
         id: Arc<str>,
-    ) -> Option<bool> {
-        Some(self.ask_owner(namespace, kind, &id).await?.is_open)
+    ) -> BoxFuture<'a, Option<bool>> {
+        Box::pin(async move { Some(self.ask_owner(namespace, kind, &id).await?.is_open) })
     }
 
     async fn ask_owner(

@@ -95,6 +95,7 @@ use access::sign_in::SignIn;
 use base::fair_semaphore::FairSemaphore;
 use cold::Cold;
 use engine::values::limits::Limits;
+use futures_util::future::BoxFuture;
 use net::tls::Tls;
 use node::registry::namespaces::Namespaces;
 use node::time_skipping::TimeSkipping;
@@ -227,12 +228,14 @@ impl Frontend {
     ///
     /// # Errors
     /// The first reason why it does not.
-    pub async fn ready(&self) -> Result<(), Fault> {
-        // New calls are refused before the node itself stops.
-        if *self.stopping.borrow() {
-            return Err(Fault::Stopping);
-        }
-        self.node.ready().await
+    pub fn ready(&self) -> BoxFuture<'_, Result<(), Fault>> {
+        Box::pin(async move {
+            // New calls are refused before the node itself stops.
+            if *self.stopping.borrow() {
+                return Err(Fault::Stopping);
+            }
+            self.node.ready().await
+        })
     }
 
     /// Whether the process works, or must be restarted.

@@ -34,6 +34,9 @@ const HEALTH_SERVICE: &str = "grpc.health.v1.Health";
 /// The time limit of a handler if the client sets none. It is longer than any poll.
 const HANDLER_TIME: Duration = Duration::from_secs(5 * 60);
 
+/// The namespace that a call was for, and its encoded reply.
+type NamespaceAndReply = (Option<Arc<str>>, Result<Bytes, WireError>);
+
 /// Answers one request. All errors are in the answer.
 pub(crate) async fn serve(
     frontend: Arc<Frontend>,
@@ -205,26 +208,29 @@ impl Frontend {
         self.refuse_unknown(metadata, found.rule).inspect_err(count)
     }
 
-    /// Answers a call that did not come through the gRPC port, with the same methods and counters. Returns its
-    /// namespace and the encoded reply.
-    pub async fn invoke(
-        self: &Arc<Self>,
-        service: &str,
-        method: &str,
+    /// Answers a call that did not come through the gRPC port, with the same methods and counters.
+    pub fn invoke<'a>(
+        self: &'a Arc<Self>,
+        service: &'a str,
+        method: &'a str,
         mut metadata: Metadata,
         message: Bytes,
-    ) -> (Option<Arc<str>>, Result<Bytes, WireError>) {
-        let found = match self.table.find(service, method) {
-            Ok(found) => found,
-            Err(error) => return (None, Err(error)),
-        };
-        let started = Instant::now();
-        let span = self.begin_span(&mut metadata, service, method, "http");
-        let mut counted = CountedCall::new(&self.node.metrics, operation(found, &message), started);
-        self.update_principal(&mut metadata);
-        let answer = call_handler(self, found, &Arc::new(metadata), message, &mut counted).await;
-        let (namespace, result) = end_call(counted, span, found, started.elapsed(), answer);
-        (namespace, result.map(frames::unframe))
+    ) -> BoxFuture<'a, NamespaceAndReply> {
+        Box::pin(async move {
+            let found = match self.table.find(service, method) {
+                Ok(found) => found,
+                Err(error) => return (None, Err(error)),
+            };
+            let started = Instant::now();
+            let span = self.begin_span(&mut metadata, service, method, "http");
+            let mut counted =
+                CountedCall::new(&self.node.metrics, operation(found, &message), started);
+            self.update_principal(&mut metadata);
+            let answer =
+                call_handler(self, found, &Arc::new(metadata), message, &mut counted).await;
+            let (namespace, result) = end_call(counted, span, found, started.elapsed(), answer);
+            (namespace, result.map(frames::unframe))
+        })
     }
 
     /// As [`Self::invoke`], for a call of the server itself to its own service.
@@ -321,7 +327,7 @@ fn end_call(
     method: &Method,
     took: Duration,
     answer: Answer,
-) -> (Option<Arc<str>>, Result<Bytes, WireError>) {
+) -> NamespaceAndReply {
     let error = answer.result.as_ref().err();
     counted.answered(took, error);
     let (namespace, code) = (answer.namespace.as_deref(), error.map_or(Code::Ok, |it| it.code));

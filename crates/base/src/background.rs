@@ -26,8 +26,15 @@ pub fn restarting<T>(
     mut begin: impl FnMut() -> T + Send + 'static,
 ) -> JoinHandle<()>
 where
-    T: Future<Output = ()> + Send,
+    T: Future<Output = ()> + Send + 'static,
 {
+    restart_after_panics(name, Box::new(move || begin().boxed()))
+}
+
+fn restart_after_panics(
+    name: &'static str,
+    mut begin: Box<dyn FnMut() -> BoxFuture<'static, ()> + Send>,
+) -> JoinHandle<()> {
     spawn(async move {
         let mut backoff = BACKOFF;
         loop {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use engine::values::ids::EventId;
 use engine::workflows::workflow::Record;
+use futures_util::future::BoxFuture;
 use prost::Message as _;
 use proto::temporal::api::common::v1::Payloads;
 use store::{ExecutionKey, RecordRange, Store, StoreFuture};
@@ -67,8 +68,7 @@ impl<'a> Reader<'a> {
         if !is_envelope(&stored) {
             return Ok(stored);
         }
-        // In a box, because few calls get here.
-        Box::pin(self.record_of(seq, &Envelope::open(seq, &stored)?, view)).await
+        self.record_of(seq, &Envelope::open(seq, &stored)?, view).await
     }
 
     /// The encoded `History` of a view of a workflow's record.
@@ -80,42 +80,49 @@ impl<'a> Reader<'a> {
             let record = Record::decode(stored).map_err(|error| Error::damaged(seq, error))?;
             return Ok(record.history);
         }
-        Box::pin(self.history_of(seq, &Envelope::open(seq, &stored)?, view)).await
+        self.history_of(seq, &Envelope::open(seq, &stored)?, view).await
     }
 
-    pub(crate) async fn record_of(
-        &mut self,
+    pub(crate) fn record_of<'b>(
+        &'b mut self,
         seq: u64,
-        envelope: &Envelope,
+        envelope: &'b Envelope,
         view: View,
-    ) -> Result<Bytes, Error> {
-        let history = self.history_of(seq, envelope, view).await?;
-        let first = Record { history, ..Record::default() };
-        let rest = self.part(seq, envelope, &envelope.rest).await?;
-        let stored = (view == View::Lean).then(|| Box::new(envelope.stored()));
-        let last = Record { stored, ..Record::default() };
-        let mut record = Vec::with_capacity(first.encoded_len() + rest.len() + last.encoded_len());
-        first.encode_raw(&mut record);
-        record.extend_from_slice(&rest);
-        last.encode_raw(&mut record);
-        Ok(record.into())
+    ) -> BoxFuture<'b, Result<Bytes, Error>> {
+        Box::pin(async move {
+            let history = self.history_of(seq, envelope, view).await?;
+            let first = Record { history, ..Record::default() };
+            let rest = self.part(seq, envelope, &envelope.rest).await?;
+            let stored = (view == View::Lean).then(|| Box::new(envelope.stored()));
+            let last = Record { stored, ..Record::default() };
+            let mut record =
+                Vec::with_capacity(first.encoded_len() + rest.len() + last.encoded_len());
+            first.encode_raw(&mut record);
+            record.extend_from_slice(&rest);
+            last.encode_raw(&mut record);
+            Ok(record.into())
+        })
     }
 
-    async fn history_of(
-        &mut self,
+    fn history_of<'b>(
+        &'b mut self,
         seq: u64,
-        envelope: &Envelope,
+        envelope: &'b Envelope,
         view: View,
-    ) -> Result<Bytes, Error> {
-        let lean = self.part(seq, envelope, &envelope.events).await?;
-        let mut inputs = BTreeMap::new();
-        if view == View::Whole {
-            for input in &envelope.inputs {
-                inputs
-                    .insert(input.scheduled_event_id, self.part(seq, envelope, &input.part).await?);
+    ) -> BoxFuture<'b, Result<Bytes, Error>> {
+        Box::pin(async move {
+            let lean = self.part(seq, envelope, &envelope.events).await?;
+            let mut inputs = BTreeMap::new();
+            if view == View::Whole {
+                for input in &envelope.inputs {
+                    inputs.insert(
+                        input.scheduled_event_id,
+                        self.part(seq, envelope, &input.part).await?,
+                    );
+                }
             }
-        }
-        Ok(with_inputs(&lean, &inputs))
+            Ok(with_inputs(&lean, &inputs))
+        })
     }
 
     /// An input that the lean view of a record leaves out.

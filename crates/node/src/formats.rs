@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use peers::{Contact, Peers, STREAMS_LEVEL};
 use prost::Message;
 use rpc::error::WireError;
@@ -60,25 +61,27 @@ impl Formats {
     ///
     /// # Errors
     /// UNAVAILABLE with the node that runs an older version, or with the fault of the store.
-    pub async fn raise(&self) -> Result<(), WireError> {
-        if self.is_raised() {
-            return Ok(());
-        }
-        self.0.check_members()?;
-        let mut failure = Arc::clone(&self.0.failure).lock_owned().await;
-        match &*failure {
-            _ if self.is_raised() => return Ok(()),
-            Some((at, error)) if at.elapsed() < FAILURE_HOLDS => return Err(error.clone()),
-            _ => {}
-        }
-        // In a task of its own, it ends if the caller leaves, and the registry does not write the caller's audit entry.
-        let shared = Arc::clone(&self.0);
-        let attempt = tokio::spawn(async move {
-            let raised = shared.attempt().await;
-            *failure = raised.clone().err().map(|error| (Instant::now(), error));
-            raised
-        });
-        attempt.await.unwrap_or_else(|_| Err(WireError::unavailable("the server is stopping")))
+    pub fn raise(&self) -> BoxFuture<'_, Result<(), WireError>> {
+        Box::pin(async move {
+            if self.is_raised() {
+                return Ok(());
+            }
+            self.0.check_members()?;
+            let mut failure = Arc::clone(&self.0.failure).lock_owned().await;
+            match &*failure {
+                _ if self.is_raised() => return Ok(()),
+                Some((at, error)) if at.elapsed() < FAILURE_HOLDS => return Err(error.clone()),
+                _ => {}
+            }
+            // In a task of its own, it ends if the caller leaves, and the registry does not write the caller's audit entry.
+            let shared = Arc::clone(&self.0);
+            let attempt = tokio::spawn(async move {
+                let raised = shared.attempt().await;
+                *failure = raised.clone().err().map(|error| (Instant::now(), error));
+                raised
+            });
+            attempt.await.unwrap_or_else(|_| Err(WireError::unavailable("the server is stopping")))
+        })
     }
 }
 

@@ -50,6 +50,7 @@ use bytes::Bytes;
 use clock::{Clock, SystemClock};
 use engine::values::limits::Limits;
 use engine::values::time::Timestamp;
+use futures_util::future::BoxFuture;
 use net::web_client::AppTransport;
 pub use peers;
 use proto::steadfast::api::v1::Quota;
@@ -211,112 +212,114 @@ impl Node {
     ///
     /// # Errors
     /// If the store cannot be read. If it cannot be written, the node tries again until it can.
-    pub async fn start(
+    pub fn start(
         options: NodeOptions,
         registries: &Registries,
         namespaces: Arc<dyn NamespaceById>,
-    ) -> Result<(Arc<Self>, Handed), StoreError> {
-        let (store, peers, vital) = (registries.store(), registries.peers(), Vital::default());
-        let endpoints = Arc::new(Endpoints::open(registries).await?);
-        let configs = Arc::new(TaskQueueConfigs::open(registries, options.clock.now()).await?);
-        let formats = Formats::open(registries).await?;
-        let lost_commits =
-            LostCommits::open(&*store, peers.as_deref(), options.clock.now()).await?;
-        let saved_views = SavedViews::open(registries).await?;
-        let (transport, refusal) = (options.app_transport.clone(), options.outbound_refusal);
-        let functions =
-            Functions::open(registries, transport, options.drain_timeout, refusal).await?;
-        let quotas = Quotas::open(registries, options.namespace_quota).await?;
-        let deployments = Arc::new(Deployments::open(registries).await?);
-        let statistics = Statistics::new(Arc::clone(&options.clock));
-        let metrics = Metrics::new();
-        let matching = Matching::new(
-            Arc::clone(&options.clock),
-            Arc::clone(&configs),
-            deployments.routes(),
-            Arc::clone(&statistics),
-            Arc::clone(&metrics),
-            peers.clone().map(|peers| (peers, &vital)),
-        );
-        let (calls_to, calls) = mpsc::unbounded_channel();
-        let (batch_operations_to, batch_operations) = mpsc::unbounded_channel();
-        let (function_offers_to, function_offers) = mpsc::unbounded_channel();
-        let (recovering, recovered) = mpsc::channel(1);
-        let (shards, streams) = Shards::start_shards(ShardOptions {
-            cache_bytes_max: options.cache_bytes_max,
-            limits: options.limits,
-            clock: Arc::clone(&options.clock),
-            seed: options.seed,
-            store: Arc::clone(&store),
-            matching: matching.clone(),
-            routes: deployments.routes(),
-            statistics: Arc::clone(&statistics),
-            metrics: Arc::clone(&metrics),
-            calls: calls_to,
-            function_offers: function_offers_to,
-            catalogs: Arc::clone(&functions.apps.catalogs),
-            batch_operations: batch_operations_to,
-            namespaces: Arc::clone(&namespaces),
-            vital: vital.clone(),
-            recovering,
-            formats: formats.clone(),
-            lost_commits: lost_commits.clone(),
-            peers: peers.clone(),
-        });
-        release_tasks_after(recovered, options.recovery_wait_max, matching.clone());
-        let nexus = Nexus {
-            endpoints,
-            tasks: Arc::default(),
-            breakers: Arc::default(),
-            system: SystemEndpoint::default(),
-        };
-        let started = options.clock.now();
-        let outside_calls = OutsideCalls {
-            executions: Executions { shards: shards.clone(), namespaces },
-            matching: matching.clone(),
-            endpoints: Arc::clone(&nexus.endpoints),
-            system: nexus.system.clone(),
-            tasks: Arc::clone(&nexus.tasks),
-            breakers: Arc::clone(&nexus.breakers),
-            limits: CallLimits::default(),
-            http: HttpClient::new(options.callback_url)
-                .refusing(options.outbound_refusal)
-                .names_one_node(options.callback_url_is_own && peers.is_some()),
-            callback_tokens: options.callback_tokens,
-        };
-        vital.spawn("the task that calls Nexus handlers", outside_calls.run(calls));
-        let node = Arc::new(Self {
-            shards,
-            streams,
-            matching,
-            peers,
-            registries: registries.clone(),
-            formats,
-            lost_commits,
-            deleting: Mutex::default(),
-            task_queue_configs: configs,
-            deployments,
-            saved_views,
-            functions,
-            quotas,
-            statistics,
-            metrics,
-            own_events: OwnEvents::default(),
-            started,
-            queries: PendingRequests::default(),
-            nexus,
-            callback_url_is_own: options.callback_url_is_own,
-            store,
-            clock: options.clock,
-            vital,
-            liveness: Liveness::default(),
-            store_wrote: Mutex::default(),
-            store_failed: AtomicU64::default(),
-            fault_noticed: Mutex::default(),
-            asking_disk: Arc::default(),
-            poll_hold_max: options.poll_hold_max,
-        });
-        Ok((node, Handed { batch_operations, function_offers }))
+    ) -> BoxFuture<'_, Result<(Arc<Self>, Handed), StoreError>> {
+        Box::pin(async move {
+            let (store, peers, vital) = (registries.store(), registries.peers(), Vital::default());
+            let endpoints = Arc::new(Endpoints::open(registries).await?);
+            let configs = Arc::new(TaskQueueConfigs::open(registries, options.clock.now()).await?);
+            let formats = Formats::open(registries).await?;
+            let lost_commits =
+                LostCommits::open(&*store, peers.as_deref(), options.clock.now()).await?;
+            let saved_views = SavedViews::open(registries).await?;
+            let (transport, refusal) = (options.app_transport.clone(), options.outbound_refusal);
+            let functions =
+                Functions::open(registries, transport, options.drain_timeout, refusal).await?;
+            let quotas = Quotas::open(registries, options.namespace_quota).await?;
+            let deployments = Arc::new(Deployments::open(registries).await?);
+            let statistics = Statistics::new(Arc::clone(&options.clock));
+            let metrics = Metrics::new();
+            let matching = Matching::new(
+                Arc::clone(&options.clock),
+                Arc::clone(&configs),
+                deployments.routes(),
+                Arc::clone(&statistics),
+                Arc::clone(&metrics),
+                peers.clone().map(|peers| (peers, &vital)),
+            );
+            let (calls_to, calls) = mpsc::unbounded_channel();
+            let (batch_operations_to, batch_operations) = mpsc::unbounded_channel();
+            let (function_offers_to, function_offers) = mpsc::unbounded_channel();
+            let (recovering, recovered) = mpsc::channel(1);
+            let (shards, streams) = Shards::start_shards(ShardOptions {
+                cache_bytes_max: options.cache_bytes_max,
+                limits: options.limits,
+                clock: Arc::clone(&options.clock),
+                seed: options.seed,
+                store: Arc::clone(&store),
+                matching: matching.clone(),
+                routes: deployments.routes(),
+                statistics: Arc::clone(&statistics),
+                metrics: Arc::clone(&metrics),
+                calls: calls_to,
+                function_offers: function_offers_to,
+                catalogs: Arc::clone(&functions.apps.catalogs),
+                batch_operations: batch_operations_to,
+                namespaces: Arc::clone(&namespaces),
+                vital: vital.clone(),
+                recovering,
+                formats: formats.clone(),
+                lost_commits: lost_commits.clone(),
+                peers: peers.clone(),
+            });
+            release_tasks_after(recovered, options.recovery_wait_max, matching.clone());
+            let nexus = Nexus {
+                endpoints,
+                tasks: Arc::default(),
+                breakers: Arc::default(),
+                system: SystemEndpoint::default(),
+            };
+            let started = options.clock.now();
+            let outside_calls = OutsideCalls {
+                executions: Executions { shards: shards.clone(), namespaces },
+                matching: matching.clone(),
+                endpoints: Arc::clone(&nexus.endpoints),
+                system: nexus.system.clone(),
+                tasks: Arc::clone(&nexus.tasks),
+                breakers: Arc::clone(&nexus.breakers),
+                limits: CallLimits::default(),
+                http: HttpClient::new(options.callback_url)
+                    .refusing(options.outbound_refusal)
+                    .names_one_node(options.callback_url_is_own && peers.is_some()),
+                callback_tokens: options.callback_tokens,
+            };
+            vital.spawn("the task that calls Nexus handlers", outside_calls.run(calls));
+            let node = Arc::new(Self {
+                shards,
+                streams,
+                matching,
+                peers,
+                registries: registries.clone(),
+                formats,
+                lost_commits,
+                deleting: Mutex::default(),
+                task_queue_configs: configs,
+                deployments,
+                saved_views,
+                functions,
+                quotas,
+                statistics,
+                metrics,
+                own_events: OwnEvents::default(),
+                started,
+                queries: PendingRequests::default(),
+                nexus,
+                callback_url_is_own: options.callback_url_is_own,
+                store,
+                clock: options.clock,
+                vital,
+                liveness: Liveness::default(),
+                store_wrote: Mutex::default(),
+                store_failed: AtomicU64::default(),
+                fault_noticed: Mutex::default(),
+                asking_disk: Arc::default(),
+                poll_hold_max: options.poll_hold_max,
+            });
+            Ok((node, Handed { batch_operations, function_offers }))
+        })
     }
 
     /// `None` unless the node is a member of a cluster.

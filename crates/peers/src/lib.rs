@@ -30,7 +30,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::sync::{Mutex, lock};
-use futures_util::future::join_all;
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, join_all};
 use store::{Member, Membership, StoreError, View};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -308,13 +309,16 @@ impl Peers {
         peer: &Member,
         request: &R,
     ) -> Result<R::Response, TransportError> {
-        self.made[R::KIND as usize].fetch_add(1, Ordering::Relaxed);
-        let response = tokio::select! {
+        request::read_response(self.send(peer, R::KIND, request::frame(self.id, request)).await?)
+    }
+
+    async fn send(&self, peer: &Member, kind: Kind, frame: Bytes) -> Result<Bytes, TransportError> {
+        self.made[kind as usize].fetch_add(1, Ordering::Relaxed);
+        tokio::select! {
             biased;
-            response = self.transport.send(peer, request::frame(self.id, request)) => response?,
-            why = self.lost(peer.id) => return Err(TransportError::Broken(why.to_owned())),
-        };
-        request::read_response(response)
+            response = self.transport.send(peer, frame) => response,
+            why = self.lost(peer.id) => Err(TransportError::Broken(why.to_owned())),
+        }
     }
 
     async fn lost(&self, peer: Uuid) -> &'static str {
@@ -356,39 +360,54 @@ impl Peers {
 
     /// As [`Self::ask_all`], for a caller that can do without some responses. It does not wait for peers that are silent.
     pub async fn ask_reachable<R: PeerRequest>(&self, request: &R) -> Vec<(Member, R::Response)> {
-        let ask = async |peer: Member| {
-            let response = timeout(ALL_WITHIN, self.ask(&peer, request)).await.ok()?.ok()?;
-            Some((peer, response))
-        };
-        let reachable = self.others().into_iter().filter(|peer| !self.is_silent(peer.id));
-        join_all(reachable.map(ask)).await.into_iter().flatten().collect()
+        let responses = self.send_to_reachable(R::KIND, request::frame(self.id, request)).await;
+        let read = |(peer, response)| Some((peer, request::read_response(response).ok()?));
+        responses.into_iter().filter_map(read).collect()
+    }
+
+    fn send_to_reachable(&self, kind: Kind, frame: Bytes) -> BoxFuture<'_, Vec<(Member, Bytes)>> {
+        Box::pin(async move {
+            let send = async |peer: Member| {
+                let response =
+                    timeout(ALL_WITHIN, self.send(&peer, kind, frame.clone())).await.ok()?.ok()?;
+                Some((peer, response))
+            };
+            let reachable = self.others().into_iter().filter(|peer| !self.is_silent(peer.id));
+            join_all(reachable.map(send)).await.into_iter().flatten().collect()
+        })
     }
 
     /// Tells all other members that the members or the owners have changed, and waits until they have read it. One
     /// that cannot be reached finds the change with its next heartbeat, within a few seconds.
-    pub async fn announce_change(&self) {
-        for (peer, response) in self.ask_all(&Refresh {}).await {
-            if let Err(error) = response {
-                tracing::debug!(peer = peer.name, %error, "a node has not heard of a change");
+    pub fn announce_change(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            for (peer, response) in self.ask_all(&Refresh {}).await {
+                if let Err(error) = response {
+                    tracing::debug!(peer = peer.name, %error, "a node has not heard of a change");
+                }
             }
-        }
+        })
     }
 
     /// Tells all other members that the registry has changed. The caller relies on the change, such as a new limit or a revoked key, so
     /// each is told until it has read it, has left or is silent, for a few seconds at most.
-    pub async fn announce_registry_change(&self) {
-        let tell = async |peer: Member| {
-            while !matches!(self.ask(&peer, &Refresh {}).await, Ok(Refreshed { has_failed: false }))
-                && self.view().member(peer.id).is_some()
-                && !self.is_silent(peer.id)
-            {
-                sleep(TELL_AGAIN_AFTER).await;
+    pub fn announce_registry_change(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let tell = async |peer: Member| {
+                while !matches!(
+                    self.ask(&peer, &Refresh {}).await,
+                    Ok(Refreshed { has_failed: false })
+                ) && self.view().member(peer.id).is_some()
+                    && !self.is_silent(peer.id)
+                {
+                    sleep(TELL_AGAIN_AFTER).await;
+                }
+            };
+            if timeout(ALL_WITHIN, join_all(self.others().into_iter().map(tell))).await.is_err() {
+                tracing::warn!(
+                    "a node has not confirmed a change of the registry; it reads the change by itself within seconds"
+                );
             }
-        };
-        if timeout(ALL_WITHIN, join_all(self.others().into_iter().map(tell))).await.is_err() {
-            tracing::warn!(
-                "a node has not confirmed a change of the registry; it reads the change by itself within seconds"
-            );
-        }
+        })
     }
 }

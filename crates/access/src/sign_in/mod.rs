@@ -15,6 +15,7 @@ mod token;
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use node::registry::Registries;
 use tokio::time::Instant;
 
@@ -39,12 +40,17 @@ pub struct SignIn {
 }
 
 impl SignIn {
-    pub async fn open(registries: &Registries, options: SignInOptions) -> Result<Self, OpenError> {
-        let provider = options.oidc.map(Provider::new).transpose()?;
-        let settings = provider.as_ref().map(Provider::settings);
-        let sessions = Arc::new(Sessions::open(registries, options.sessions, settings).await?);
-        let guesses = Arc::new(Guesses::new(Instant::now()));
-        Ok(Self { sessions, guesses, provider: provider.map(Arc::new) })
+    pub fn open(
+        registries: &Registries,
+        options: SignInOptions,
+    ) -> BoxFuture<'_, Result<Self, OpenError>> {
+        Box::pin(async move {
+            let provider = options.oidc.map(Provider::new).transpose()?;
+            let settings = provider.as_ref().map(Provider::settings);
+            let sessions = Arc::new(Sessions::open(registries, options.sessions, settings).await?);
+            let guesses = Arc::new(Guesses::new(Instant::now()));
+            Ok(Self { sessions, guesses, provider: provider.map(Arc::new) })
+        })
     }
 
     /// For a server that has made the first admin anew. The key may be the same as before, and its sessions would go on.

@@ -17,6 +17,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use clock::wall_time;
 use engine::values::time::Timestamp;
+use futures_util::future::BoxFuture;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{Request, Uri, request};
 use http_body_util::Full;
@@ -194,20 +195,22 @@ impl Provider {
         found
     }
 
-    async fn describe(&self) -> Result<Description, SsoError> {
-        let issuer = self.options.issuer.trim_end_matches('/');
-        let address = format!("{issuer}/.well-known/openid-configuration");
-        let found: Description = self.ask(Request::get(address), String::new()).await?;
-        if found.issuer.trim_end_matches('/') != issuer {
-            let cause =
-                format!("--oidc-issuer is {issuer}, but the provider is {:?}", found.issuer);
-            return Err(SsoError::Provider(cause));
-        }
-        let addresses = [&found.authorization_endpoint, &found.token_endpoint, &found.jwks_uri];
-        for address in addresses.into_iter().chain(&found.userinfo_endpoint) {
-            check_address(address).map_err(|error| SsoError::Provider(error.to_string()))?;
-        }
-        Ok(found)
+    fn describe(&self) -> BoxFuture<'_, Result<Description, SsoError>> {
+        Box::pin(async move {
+            let issuer = self.options.issuer.trim_end_matches('/');
+            let address = format!("{issuer}/.well-known/openid-configuration");
+            let found: Description = self.ask(Request::get(address), String::new()).await?;
+            if found.issuer.trim_end_matches('/') != issuer {
+                let cause =
+                    format!("--oidc-issuer is {issuer}, but the provider is {:?}", found.issuer);
+                return Err(SsoError::Provider(cause));
+            }
+            let addresses = [&found.authorization_endpoint, &found.token_endpoint, &found.jwks_uri];
+            for address in addresses.into_iter().chain(&found.userinfo_endpoint) {
+                check_address(address).map_err(|error| SsoError::Provider(error.to_string()))?;
+            }
+            Ok(found)
+        })
     }
 
     /// Where the browser signs in. The provider sends it back to `callback`. With `asks_again`, the provider does not rely
@@ -238,47 +241,56 @@ impl Provider {
     }
 
     /// Turns the code with which the browser has come back into a credential and an access token.
-    pub async fn finish(
-        &self,
-        attempt: &Attempt,
-        Authorization { code, issuer }: Authorization<'_>,
-        callback: &str,
+    pub fn finish<'a>(
+        &'a self,
+        attempt: &'a Attempt,
+        Authorization { code, issuer }: Authorization<'a>,
+        callback: &'a str,
         visitor: Option<IpAddr>,
-    ) -> Result<(Credential, Option<Secret>), SsoError> {
-        let state = attempt.state();
-        // Providers take back their tokens when they see a code again.
-        if lock(&self.finished).iter().any(|(_, other)| *other == state) {
-            return Err(SsoError::Replayed);
-        }
-        let _turn = self.exchanges.take(visitor.map(network)).await;
-        let Discovered { description, keys } = &*self.discover().await?;
-        let names_itself = description.authorization_response_iss_parameter_supported;
-        if issuer.is_empty() && names_itself {
-            return Err(SsoError::NoIssuer);
-        }
-        if !issuer.is_empty() && issuer != description.issuer {
-            return Err(Unknown::TokenIssuer.into());
-        }
-        let tokens = self.exchange(description, attempt, code, callback).await?;
-        let client = std::slice::from_ref(&self.options.client_id);
-        let issuers = std::slice::from_ref(&description.issuer);
-        let (mut claims, _) = verify(&tokens.id_token, keys, client, issuers).await?;
-        check_id_token(&claims, &self.options.client_id, attempt.nonce().as_str(), wall_time())?;
-        if let (Some(address), Some(token)) = (&description.userinfo_endpoint, &tokens.access_token)
-        {
-            self.add_user_info(&mut claims, address, token).await;
-        }
-        let name = name(&claims, self.options.name_claim.as_deref()).ok_or(SsoError::Nameless)?;
-        self.finish_once(state)?;
-        self.warn_of_missing_claims(&claims, &name);
-        let token = Token {
-            signer: None,
-            name: normal_name(&format!("{SSO}{name}")).into(),
-            grants: self.mapper.grants(&claims),
-            groups: self.mapper.groups(&claims),
-            expires: None,
-        };
-        Ok((Credential::Token(Arc::new(token)), tokens.access_token.map(Secret::from)))
+    ) -> BoxFuture<'a, Result<(Credential, Option<Secret>), SsoError>> {
+        Box::pin(async move {
+            let state = attempt.state();
+            // Providers take back their tokens when they see a code again.
+            if lock(&self.finished).iter().any(|(_, other)| *other == state) {
+                return Err(SsoError::Replayed);
+            }
+            let _turn = self.exchanges.take(visitor.map(network)).await;
+            let Discovered { description, keys } = &*self.discover().await?;
+            let names_itself = description.authorization_response_iss_parameter_supported;
+            if issuer.is_empty() && names_itself {
+                return Err(SsoError::NoIssuer);
+            }
+            if !issuer.is_empty() && issuer != description.issuer {
+                return Err(Unknown::TokenIssuer.into());
+            }
+            let tokens = self.exchange(description, attempt, code, callback).await?;
+            let client = std::slice::from_ref(&self.options.client_id);
+            let issuers = std::slice::from_ref(&description.issuer);
+            let (mut claims, _) = verify(&tokens.id_token, keys, client, issuers).await?;
+            check_id_token(
+                &claims,
+                &self.options.client_id,
+                attempt.nonce().as_str(),
+                wall_time(),
+            )?;
+            if let (Some(address), Some(token)) =
+                (&description.userinfo_endpoint, &tokens.access_token)
+            {
+                self.add_user_info(&mut claims, address, token).await;
+            }
+            let name =
+                name(&claims, self.options.name_claim.as_deref()).ok_or(SsoError::Nameless)?;
+            self.finish_once(state)?;
+            self.warn_of_missing_claims(&claims, &name);
+            let token = Token {
+                signer: None,
+                name: normal_name(&format!("{SSO}{name}")).into(),
+                grants: self.mapper.grants(&claims),
+                groups: self.mapper.groups(&claims),
+                expires: None,
+            };
+            Ok((Credential::Token(Arc::new(token)), tokens.access_token.map(Secret::from)))
+        })
     }
 
     /// In these cases the visitor lacks roles that the operator has granted, and nothing else says why.

@@ -3,6 +3,7 @@
 
 use clock::wall_time;
 use engine::values::time::wire;
+use futures_util::future::BoxFuture;
 use node::cluster::problems::FENCE_COUNTS_FOR;
 use node::cluster::sites;
 use node::in_time;
@@ -57,18 +58,20 @@ pub(crate) async fn handle(
 
 impl Frontend {
     /// What this node says about itself.
-    pub async fn describe_node(&self) -> ClusterNode {
-        let fault = self.ready().await.err();
-        let (commits, nodes) =
-            (self.node.shards.counters().commit_times(), self.node.cluster_as_known().nodes);
-        let unreachable = nodes.iter().filter(|node| node.unreachable_time.is_some());
-        ClusterNode {
-            fault: fault.map(|fault| fault.to_string()).unwrap_or_default(),
-            commit_p50: commits.quantile(0.5).map(wire),
-            commit_p99: commits.quantile(0.99).map(wire),
-            memory: resident_memory().map_or(0, u64::cast_signed),
-            cannot_reach: unreachable.map(|node| node.id.clone()).collect(),
-            ..nodes.iter().find(|node| node.is_this_node).cloned().unwrap_or_default()
-        }
+    pub fn describe_node(&self) -> BoxFuture<'_, ClusterNode> {
+        Box::pin(async move {
+            let fault = self.ready().await.err();
+            let (commits, nodes) =
+                (self.node.shards.counters().commit_times(), self.node.cluster_as_known().nodes);
+            let unreachable = nodes.iter().filter(|node| node.unreachable_time.is_some());
+            ClusterNode {
+                fault: fault.map(|fault| fault.to_string()).unwrap_or_default(),
+                commit_p50: commits.quantile(0.5).map(wire),
+                commit_p99: commits.quantile(0.99).map(wire),
+                memory: resident_memory().map_or(0, u64::cast_signed),
+                cannot_reach: unreachable.map(|node| node.id.clone()).collect(),
+                ..nodes.iter().find(|node| node.is_this_node).cloned().unwrap_or_default()
+            }
+        })
     }
 }

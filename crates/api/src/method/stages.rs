@@ -135,8 +135,7 @@ impl<'c> Stages<'c> {
         cost: Option<Box<CallCost>>,
     ) -> Result<Option<impl Send + use<'c>>, WireError> {
         let Some(cost) = cost else { return Ok(None) };
-        // Boxed, so that calls without a quota do not carry this future.
-        Box::pin(self.frontend.within_quotas(*cost)).await.map(Some)
+        self.frontend.within_quotas(*cost).await.map(Some)
     }
 
     /// Ends a call that would wait in vain on this node, so that its client repeats it on another one
@@ -217,8 +216,7 @@ impl<'c> Stages<'c> {
             && !formats.is_raised()
             && FILL_HISTORIES.contains(&self.method.rule.method);
         if is_needed {
-            // Boxed, so that other calls do not carry this future.
-            drop(Box::pin(formats.raise()).await);
+            drop(formats.raise().await);
         }
         is_needed
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use engine::execution::completed;
+use futures_util::future::BoxFuture;
 use prost::Message;
 use uuid::Uuid;
 
@@ -18,24 +19,26 @@ pub const NEXUS_SERVICE: &str = "nexus";
 impl Frontend {
     /// # Errors
     /// Those of admission and of the execution. UNAVAILABLE if its node cannot be reached.
-    pub async fn complete_operation(
+    pub fn complete_operation(
         &self,
         metadata: Metadata,
         completion: Completion,
-    ) -> Result<(), WireError> {
-        let Some(peers) = self.node.peers.as_deref() else {
-            return self.complete_here(&metadata, completion).await.map(drop);
-        };
-        let here = || self.complete_here(&metadata, completion.clone());
-        let Err(error) = here().await else { return Ok(()) };
-        let method = COMPLETE_NEXUS_OPERATION.method;
-        let forwarding = Forwarding {
-            peers,
-            rule: Forwardable { service: NEXUS_SERVICE, method, is_repeatable: false },
-            metadata: Arc::new(metadata.clone()),
-            message: completion.encode_to_vec().into(),
-        };
-        forwarding.follow(error, here).await.map(drop)
+    ) -> BoxFuture<'_, Result<(), WireError>> {
+        Box::pin(async move {
+            let Some(peers) = self.node.peers.as_deref() else {
+                return self.complete_here(&metadata, completion).await.map(drop);
+            };
+            let here = || self.complete_here(&metadata, completion.clone());
+            let Err(error) = here().await else { return Ok(()) };
+            let method = COMPLETE_NEXUS_OPERATION.method;
+            let forwarding = Forwarding {
+                peers,
+                rule: Forwardable { service: NEXUS_SERVICE, method, is_repeatable: false },
+                metadata: Arc::new(metadata.clone()),
+                message: completion.encode_to_vec().into(),
+            };
+            forwarding.follow(error, here).await.map(drop)
+        })
     }
 
     /// Takes the [`Completion`] that another node has passed on.

@@ -8,6 +8,7 @@ use access::{Role, Target};
 use engine::Namespace;
 use engine::execution::Kind;
 use engine::jobs::api::operation;
+use futures_util::future::BoxFuture;
 use node::quotas::{Charge, Cost, Holder, InProgress, Limit, Refusal};
 use node::registry::namespaces::Entry;
 use proto::steadfast::api::v1::{AppendStreamRequest, CreateStreamRequest, ReadJobsRequest};
@@ -140,14 +141,16 @@ impl Frontend {
     ///
     /// # Errors
     /// RESOURCE_EXHAUSTED if a quota refuses it, UNAVAILABLE if the store cannot count open executions.
-    pub async fn within_quotas(&self, cost: CallCost) -> Result<InProgress, WireError> {
-        let CallCost { charge, namespace, opens } = cost;
-        let is_open = async {
-            let (Some(namespace), Some((kind, id))) = (&namespace, opens) else { return false };
-            self.is_open(namespace, kind, id).await.unwrap_or(false)
-        };
-        let begun = self.node.quotas.begin(charge, is_open).await?;
-        begun.map_err(|refusal| exhausted(&refusal, namespace.as_deref()))
+    pub fn within_quotas(&self, cost: CallCost) -> BoxFuture<'_, Result<InProgress, WireError>> {
+        Box::pin(async move {
+            let CallCost { charge, namespace, opens } = cost;
+            let is_open = async {
+                let (Some(namespace), Some((kind, id))) = (&namespace, opens) else { return false };
+                self.is_open(namespace, kind, id).await.unwrap_or(false)
+            };
+            let begun = self.node.quotas.begin(charge, is_open).await?;
+            begun.map_err(|refusal| exhausted(&refusal, namespace.as_deref()))
+        })
     }
 }
 

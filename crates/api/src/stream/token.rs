@@ -8,6 +8,7 @@ use clock::wall_time;
 use engine::Namespace;
 use engine::streams::Address;
 use engine::values::time;
+use futures_util::future::BoxFuture;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use proto::Request as _;
 use proto::steadfast::api::v1::{
@@ -73,24 +74,26 @@ impl Frontend {
     ///
     /// # Errors
     /// UNAUTHENTICATED if the token is not valid or has expired, PERMISSION_DENIED if it is for another stream.
-    pub async fn admit_stream_token(
-        &self,
-        metadata: &mut Metadata,
-        token: &str,
-        namespace: &str,
-        stream: &StreamAddress,
-    ) -> Result<(), WireError> {
-        // No token has the nil id, so its holder does not learn which namespaces exist.
-        let id = self.namespaces.by_name(namespace).map_or(Uuid::nil(), |it| it.namespace.id);
-        match self.access.stream_tokens().check(token, id, stream, wall_time()).await {
-            Ok(holder) => {
-                metadata.credential = Credential::StreamToken(holder);
-                self.update_principal(metadata);
-                Ok(())
+    pub fn admit_stream_token<'a>(
+        &'a self,
+        metadata: &'a mut Metadata,
+        token: &'a str,
+        namespace: &'a str,
+        stream: &'a StreamAddress,
+    ) -> BoxFuture<'a, Result<(), WireError>> {
+        Box::pin(async move {
+            // No token has the nil id, so its holder does not learn which namespaces exist.
+            let id = self.namespaces.by_name(namespace).map_or(Uuid::nil(), |it| it.namespace.id);
+            match self.access.stream_tokens().check(token, id, stream, wall_time()).await {
+                Ok(holder) => {
+                    metadata.credential = Credential::StreamToken(holder);
+                    self.update_principal(metadata);
+                    Ok(())
+                }
+                Err(StreamTokenError::Store(error)) => Err(error.into()),
+                Err(why) => Err(self.refuse_token(metadata, &why)),
             }
-            Err(StreamTokenError::Store(error)) => Err(error.into()),
-            Err(why) => Err(self.refuse_token(metadata, &why)),
-        }
+        })
     }
 
     fn refuse_token(&self, metadata: &Metadata, why: &StreamTokenError) -> WireError {

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::wire_type::WireType;
-use prost::encoding::{DecodeContext, message, skip_field};
+use prost::encoding::{DecodeContext, skip_field};
 use prost::{DecodeError, Message};
+use proto::codec::encoding::message;
 use proto::temporal::api::common::v1::{Link, Payload};
 use proto::temporal::api::failure::v1::Failure;
 

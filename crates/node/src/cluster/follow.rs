@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use peers::{Peers, Refreshed};
 
 use crate::Node;
@@ -11,10 +12,16 @@ use crate::registry::namespaces::Namespaces;
 use crate::registry::task_queues;
 
 /// Reads the view and the registry now, for a peer that has changed them.
-pub async fn refresh(node: &Arc<Node>, namespaces: &Arc<Namespaces>, peers: &Peers) -> Refreshed {
-    let has_read =
-        peers.membership.heartbeat().await.is_ok() && follow(node, namespaces, peers).await;
-    Refreshed { has_failed: !has_read }
+pub fn refresh<'a>(
+    node: &'a Arc<Node>,
+    namespaces: &'a Arc<Namespaces>,
+    peers: &'a Peers,
+) -> BoxFuture<'a, Refreshed> {
+    Box::pin(async move {
+        let has_read =
+            peers.membership.heartbeat().await.is_ok() && follow(node, namespaces, peers).await;
+        Refreshed { has_failed: !has_read }
+    })
 }
 
 /// Finds the changes that no peer has announced.

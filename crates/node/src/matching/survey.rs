@@ -12,6 +12,7 @@ use engine::explain::ExplainContext;
 use engine::routing::deployment::Version;
 use engine::routing::matching::{POLLER_TTL, Presence};
 use engine::values::time::Timestamp;
+use futures_util::future::BoxFuture;
 use prost::Message as _;
 use uuid::Uuid;
 
@@ -81,39 +82,46 @@ impl Survey {
     /// Asks the other nodes about these task queues. Their answers are newer than all that the caller has read before: a
     /// worker that has a task in a workflow's state is among them.
     pub async fn include(&self, queues: impl IntoIterator<Item = (Uuid, Arc<str>)>) {
-        if self.matching.shared.peers.is_none() {
-            return;
+        if self.matching.shared.peers.is_some() {
+            self.ask_presence(BTreeSet::from_iter(queues)).await;
         }
-        let mut queues = BTreeSet::from_iter(queues);
-        let before = self.rounds.load(Ordering::SeqCst);
-        let _turn = self.asking.lock().await;
-        queues.retain(|key| lock(&self.remote).queues.get(key).is_none_or(|it| it.round <= before));
-        if queues.is_empty() {
-            return;
-        }
-        let round = self.rounds.fetch_add(1, Ordering::SeqCst) + 1;
-        let named = |(namespace, name): &(Uuid, Arc<str>)| Named {
-            namespace: (*namespace).into(),
-            name: name.to_string(),
-        };
-        let request = AskPresence { queues: queues.iter().map(named).collect() };
-        let reports = self.ask(&request).await;
-        let mut all: Vec<_> =
-            queues.iter().map(|_| RemoteQueue { round, ..RemoteQueue::default() }).collect();
-        let (now_ns, mut remote) = (self.matching.now_ns(), lock(&self.remote));
-        for report in reports {
-            let started = Timestamp(report.started_ns);
-            remote.first_started = Some(remote.first_started.map_or(started, |it| it.min(started)));
-            remote.lost_node = remote.lost_node.max(report.lost_node_ns.map(Timestamp));
-            for (known, queue) in all.iter_mut().zip(report.queues) {
-                known.is_cut |= queue.is_cut;
-                for part in queue.parts {
-                    let Some(key) = part.part.read() else { continue };
-                    known.parts.entry(key).or_default().merge(part.into_presence(), now_ns);
+    }
+
+    fn ask_presence(&self, mut queues: BTreeSet<(Uuid, Arc<str>)>) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let before = self.rounds.load(Ordering::SeqCst);
+            let _turn = self.asking.lock().await;
+            queues.retain(|key| {
+                lock(&self.remote).queues.get(key).is_none_or(|it| it.round <= before)
+            });
+            if queues.is_empty() {
+                return;
+            }
+            let round = self.rounds.fetch_add(1, Ordering::SeqCst) + 1;
+            let named = |(namespace, name): &(Uuid, Arc<str>)| Named {
+                namespace: (*namespace).into(),
+                name: name.to_string(),
+            };
+            let request = AskPresence { queues: queues.iter().map(named).collect() };
+            let reports = self.ask(&request).await;
+            let mut all: Vec<_> =
+                queues.iter().map(|_| RemoteQueue { round, ..RemoteQueue::default() }).collect();
+            let (now_ns, mut remote) = (self.matching.now_ns(), lock(&self.remote));
+            for report in reports {
+                let started = Timestamp(report.started_ns);
+                remote.first_started =
+                    Some(remote.first_started.map_or(started, |it| it.min(started)));
+                remote.lost_node = remote.lost_node.max(report.lost_node_ns.map(Timestamp));
+                for (known, queue) in all.iter_mut().zip(report.queues) {
+                    known.is_cut |= queue.is_cut;
+                    for part in queue.parts {
+                        let Some(key) = part.part.read() else { continue };
+                        known.parts.entry(key).or_default().merge(part.into_presence(), now_ns);
+                    }
                 }
             }
-        }
-        remote.queues.extend(queues.into_iter().zip(all));
+            remote.queues.extend(queues.into_iter().zip(all));
+        })
     }
 
     /// The responses of the other nodes. If one is missing, its workers count as unknown: see [`Self::server`].
@@ -249,32 +257,37 @@ impl Survey {
         .1
     }
 
-    async fn listed(&self, request: AskQueueNames) -> (usize, Vec<ListedQueue>) {
-        let namespace = id_of(&request.namespace);
-        let (mut count, mut first) = self.local_names(&request);
-        let remote = self.ask(&request).await;
-        if !remote.is_empty() {
-            let mut oldest: BTreeMap<_, _> = first.into_iter().map(|(at, it)| (it, at)).collect();
-            for names in remote {
-                count = count.max(names.count as usize);
-                for ListedName { name, kind, oldest_ns } in names.first {
-                    let Some(kind) = QueueKind::of_number(kind) else { continue };
-                    let known = oldest.entry((name.into(), kind)).or_insert(oldest_ns);
-                    *known = oldest_ns.min(*known);
+    fn listed(&self, request: AskQueueNames) -> BoxFuture<'_, (usize, Vec<ListedQueue>)> {
+        Box::pin(async move {
+            let namespace = id_of(&request.namespace);
+            let (mut count, mut first) = self.local_names(&request);
+            let remote = self.ask(&request).await;
+            if !remote.is_empty() {
+                let mut oldest: BTreeMap<_, _> =
+                    first.into_iter().map(|(at, it)| (it, at)).collect();
+                for names in remote {
+                    count = count.max(names.count as usize);
+                    for ListedName { name, kind, oldest_ns } in names.first {
+                        let Some(kind) = QueueKind::of_number(kind) else { continue };
+                        let known = oldest.entry((name.into(), kind)).or_insert(oldest_ns);
+                        *known = oldest_ns.min(*known);
+                    }
                 }
+                count = count.max(oldest.len());
+                first =
+                    first_of(oldest.into_iter().map(|(it, at)| (at, it)).collect(), request.max);
             }
-            count = count.max(oldest.len());
-            first = first_of(oldest.into_iter().map(|(it, at)| (at, it)).collect(), request.max);
-        }
-        let names: Vec<_> = first.iter().map(|(_, (name, _))| (namespace, name.clone())).collect();
-        self.include(names).await;
-        let listed = first.into_iter().map(|(oldest_ns, (name, kind))| {
-            let presence = self.presence(namespace, &name, kind);
-            (oldest_ns, ListedQueue { name, kind, presence })
-        });
-        let mut listed: Vec<_> = listed.collect();
-        listed.sort_by_key(|(oldest_ns, queue)| (*oldest_ns, queue.presence.has_worker()));
-        (count, listed.into_iter().map(|(_, queue)| queue).collect())
+            let names: Vec<_> =
+                first.iter().map(|(_, (name, _))| (namespace, name.clone())).collect();
+            self.include(names).await;
+            let listed = first.into_iter().map(|(oldest_ns, (name, kind))| {
+                let presence = self.presence(namespace, &name, kind);
+                (oldest_ns, ListedQueue { name, kind, presence })
+            });
+            let mut listed: Vec<_> = listed.collect();
+            listed.sort_by_key(|(oldest_ns, queue)| (*oldest_ns, queue.presence.has_worker()));
+            (count, listed.into_iter().map(|(_, queue)| queue).collect())
+        })
     }
 
     fn local_names(&self, request: &AskQueueNames) -> (usize, Vec<Ranked>) {

@@ -26,7 +26,7 @@ use base::sync::{Mutex, lock};
 use engine::values::rejection::Rejection;
 use futures_util::future::BoxFuture;
 use prost::Message;
-use store::{Store, StoreError};
+use store::{Changes, Store, StoreError};
 use telemetry::call_context::CallContext;
 use tokio::time::Instant;
 
@@ -404,7 +404,7 @@ impl<V: Entry> Shared<V> {
         match written.await {
             Ok(revision) => {
                 pending.inspect(|pending| pending.written());
-                self.show(revision, &writes, []);
+                self.show(revision, &writes, Vec::new());
                 Ok(true)
             }
             Err(StoreError::Behind { .. }) => self.read_changes().await.map(|_| false),
@@ -416,6 +416,11 @@ impl<V: Entry> Shared<V> {
     async fn read_changes(&self) -> Result<bool, StoreError> {
         let known = self.current.load_full();
         let changes = self.store.registry_read(V::PREFIX, known.revision).await?;
+        Ok(self.apply_changes(&known, changes))
+    }
+
+    #[inline(never)]
+    fn apply_changes(&self, known: &Entries<V>, changes: Changes) -> bool {
         let mut read = Vec::new();
         // One broken entry must not affect the others. Its last good version stays.
         let mut unreadable = changes.unreadable;
@@ -441,17 +446,13 @@ impl<V: Entry> Shared<V> {
                  and repair or delete the row with this key"
             );
         }
-        self.show(changes.revision, &read, unreadable.iter().map(|key| suffix::<V>(key)));
-        Ok(!read.is_empty())
+        self.show(changes.revision, &read, unreadable.iter().map(|key| suffix::<V>(key)).collect());
+        !read.is_empty()
     }
 
     /// Changes what readers see.
-    fn show(
-        &self,
-        revision: u64,
-        writes: &[Write<V>],
-        unreadable: impl IntoIterator<Item = String>,
-    ) {
+    #[inline(never)]
+    fn show(&self, revision: u64, writes: &[Write<V>], unreadable: Vec<String>) {
         let mut next = Entries::clone(&self.current.load());
         next.revision = revision;
         for write in writes {

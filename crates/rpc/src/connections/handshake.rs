@@ -10,6 +10,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use base::sync::{Mutex, lock};
+use futures_util::future::BoxFuture;
 use jiff::Timestamp;
 use rustls::server::Acceptor;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -66,45 +67,48 @@ impl Handshakes {
         None
     }
 
-    async fn shake(
-        &self,
+    fn shake<'a>(
+        &'a self,
         socket: TcpStream,
         peer: SocketAddr,
-        client: &ClientConnection,
-    ) -> io::Result<Option<Socket>> {
-        let mut first = [0];
-        if socket.peek(&mut first).await? == 1 && first != [HANDSHAKE_RECORD] {
-            self.warn(peer, &NEEDS_TLS);
-            return close(socket, &plain_answer(self.port)).await.map(|()| None);
-        }
-        let socket = Metered { socket, left: Some(HANDSHAKE_MAX) };
-        let hello = LazyConfigAcceptor::new(Acceptor::default(), socket).await?;
-        let answering = async {
-            // In the first turn, because the settings may change during the wait for it.
-            let ((config, client_cas), began) = (self.tls.config(self.port), Timestamp::now());
-            (hello.into_stream(config).into_fallible().await, client_cas, began)
-        };
-        let (answered, client_cas, began) = self.in_turns(answering).await;
-        let mut stream = match answered {
-            Ok(stream) => stream,
-            Err((error, _)) if error.kind() != ErrorKind::InvalidData => return Err(error),
-            Err((error, metered)) => {
-                self.warn(peer, &error);
-                return close(metered.socket, &[]).await.map(|()| None);
+        client: &'a ClientConnection,
+    ) -> BoxFuture<'a, io::Result<Option<Socket>>> {
+        Box::pin(async move {
+            let mut first = [0];
+            if socket.peek(&mut first).await? == 1 && first != [HANDSHAKE_RECORD] {
+                self.warn(peer, &NEEDS_TLS);
+                return close(socket, &plain_answer(self.port)).await.map(|()| None);
             }
-        };
-        let (metered, session) = stream.get_mut();
-        metered.left = None;
-        let chain = session.peer_certificates().and_then(|shown| Chain::new(shown, &client_cas));
-        if chain.is_some() && first_to_end(&client_cas, began).is_none() {
-            return Err(io::Error::other("all client CAs have expired"));
-        }
-        client.encrypt(Encryption {
-            certificate_name: chain.as_ref().and_then(Chain::client_name).map(Arc::from),
-            certificate_end: chain.as_ref().and_then(|chain| chain.end(began)),
-            lacks_certificate: chain.is_none() && self.tls.requires_certificate(self.port),
-        });
-        Ok(Some(Socket::Tls(Box::new(stream))))
+            let socket = Metered { socket, left: Some(HANDSHAKE_MAX) };
+            let hello = LazyConfigAcceptor::new(Acceptor::default(), socket).await?;
+            let answering = async {
+                // In the first turn, because the settings may change during the wait for it.
+                let ((config, client_cas), began) = (self.tls.config(self.port), Timestamp::now());
+                (hello.into_stream(config).into_fallible().await, client_cas, began)
+            };
+            let (answered, client_cas, began) = self.in_turns(answering).await;
+            let mut stream = match answered {
+                Ok(stream) => stream,
+                Err((error, _)) if error.kind() != ErrorKind::InvalidData => return Err(error),
+                Err((error, metered)) => {
+                    self.warn(peer, &error);
+                    return close(metered.socket, &[]).await.map(|()| None);
+                }
+            };
+            let (metered, session) = stream.get_mut();
+            metered.left = None;
+            let chain =
+                session.peer_certificates().and_then(|shown| Chain::new(shown, &client_cas));
+            if chain.is_some() && first_to_end(&client_cas, began).is_none() {
+                return Err(io::Error::other("all client CAs have expired"));
+            }
+            client.encrypt(Encryption {
+                certificate_name: chain.as_ref().and_then(Chain::client_name).map(Arc::from),
+                certificate_end: chain.as_ref().and_then(|chain| chain.end(began)),
+                lacks_certificate: chain.is_none() && self.tls.requires_certificate(self.port),
+            });
+            Ok(Some(Socket::Tls(Box::new(stream))))
+        })
     }
 
     /// Each step of a handshake may cost the server milliseconds, and the client nothing. So the steps take turns, and calls run

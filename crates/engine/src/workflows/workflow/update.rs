@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use prost::Message as _;
 use proto::temporal::api::enums::v1::UpdateAdmittedEventOrigin;
 use proto::temporal::api::failure::v1::Failure;
@@ -60,7 +61,7 @@ pub(crate) fn update_stage_in_chain(state: &State, update_id: &str) -> Option<Up
 }
 
 /// The outcome in a completed update's event. `history` is an encoded `History` that begins with this event.
-pub fn told_outcome(history: &[u8]) -> Option<Outcome> {
+pub fn told_outcome(history: Bytes) -> Option<Outcome> {
     let events = History::decode(history).ok()?.events;
     match events.into_iter().next()?.attributes? {
         Attributes::WorkflowExecutionUpdateCompletedEventAttributes(a) => a.outcome,

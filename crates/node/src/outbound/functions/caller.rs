@@ -7,6 +7,7 @@ use base::secret::Secret;
 use engine::events::function_run::answer::{Answer, Failure, Outcome};
 use engine::events::function_run::{CALL_TIME_MAX, Input};
 use engine::execution::{AppCall, FunctionCall, FunctionOffer, Reply};
+use futures_util::future::BoxFuture;
 use store::ExecutionKey;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -54,9 +55,11 @@ impl Caller {
     }
 
     /// Makes all calls that come in, until all senders are gone.
-    pub async fn run(self, offers: Offers) {
-        let this = Arc::new(self);
-        make_all(offers, |(key, offer)| Arc::clone(&this).serve_offer(key, offer)).await;
+    pub fn run(self, offers: Offers) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let this = Arc::new(self);
+            make_all(offers, |(key, offer)| Arc::clone(&this).serve_offer(key, offer)).await;
+        })
     }
 
     async fn serve_offer(self: Arc<Self>, key: ExecutionKey, offer: Box<FunctionOffer>) {

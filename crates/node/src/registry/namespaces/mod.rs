@@ -128,26 +128,28 @@ impl Namespaces {
     ///
     /// # Errors
     /// When the store cannot be read or written.
-    pub async fn open(
-        registries: &Registries,
-        wanted: &[String],
-        search_attributes: &BTreeMap<String, i32>,
-    ) -> Result<Self, StoreError> {
-        let cluster_id = cluster_id(&*registries.store()).await?;
-        let emptied = Emptied::open(registries).await?;
-        let changes = Arc::new(Notify::new());
-        let notify = Arc::clone(&changes);
-        let (watchers, watched) = watch::channel(());
-        let listener = move |_: &Entries<Entry>, writes: &[Write<Entry>]| {
-            if !writes.is_empty() {
-                notify.notify_one();
-                watchers.send_replace(());
-            }
-        };
-        let registry = Registry::open_with(registries, listener).await?;
-        let create = |all: &Entries<Entry>| Ok(((), needed(all, wanted, search_attributes)));
-        registry.change::<_, StoreError>(create).await?;
-        Ok(Self { registry, emptied, changes, watched, cluster_id })
+    pub fn open<'a>(
+        registries: &'a Registries,
+        wanted: &'a [String],
+        search_attributes: &'a BTreeMap<String, i32>,
+    ) -> BoxFuture<'a, Result<Self, StoreError>> {
+        Box::pin(async move {
+            let cluster_id = cluster_id(&*registries.store()).await?;
+            let emptied = Emptied::open(registries).await?;
+            let changes = Arc::new(Notify::new());
+            let notify = Arc::clone(&changes);
+            let (watchers, watched) = watch::channel(());
+            let listener = move |_: &Entries<Entry>, writes: &[Write<Entry>]| {
+                if !writes.is_empty() {
+                    notify.notify_one();
+                    watchers.send_replace(());
+                }
+            };
+            let registry = Registry::open_with(registries, listener).await?;
+            let create = |all: &Entries<Entry>| Ok(((), needed(all, wanted, search_attributes)));
+            registry.change::<_, StoreError>(create).await?;
+            Ok(Self { registry, emptied, changes, watched, cluster_id })
+        })
     }
 
     /// This cluster's id, chosen when the store was first used.

@@ -9,6 +9,7 @@ use engine::Namespace;
 use engine::execution::{Execution, ExecutionState, Input, Kind, missing};
 use engine::values::rejection::Rejection;
 use engine::workflows::workflow::State;
+use futures_util::future::BoxFuture;
 use store::{ExecutionKey, RecordRange};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -67,46 +68,53 @@ impl Shards {
     }
 
     /// Takes a step that a stub has refused.
-    pub(super) async fn step_whole(
+    pub(super) fn step_whole(
         &self,
         target: Target,
         input: Input,
-    ) -> Result<StepAnswer, CallError> {
-        let journal = self.read_cell(target.clone(), Journal::of).await?;
-        let whole = self.fold(journal).await?;
-        let (answer, receiver) = oneshot::channel();
-        self.send(target, Call::StepWhole(whole, Box::new(input), answer));
-        self.receive(receiver).await
+    ) -> BoxFuture<'_, Result<StepAnswer, CallError>> {
+        Box::pin(async move {
+            let journal = self.read_cell(target.clone(), Journal::of).await?;
+            let whole = self.fold(journal).await?;
+            let (answer, receiver) = oneshot::channel();
+            self.send(target, Call::StepWhole(whole, Box::new(input), answer));
+            self.receive(receiver).await
+        })
     }
 
-    async fn fold(&self, Journal { key, last }: Journal) -> Result<Box<Execution>, CallError> {
-        let mut records = Vec::new();
-        let mut from = 1;
-        while from <= last {
-            // A pack gives a journal in one piece.
-            let (count_max, bytes_max) = (1 << 20, 256 << 20);
-            let range = RecordRange { from, to: last, count_max, bytes_max, reverse: false };
-            let page = self.store().records(&key, range).await?;
-            // Without records, it has been deleted meanwhile.
-            let (seq, _) =
-                page.last().ok_or_else(|| missing(key.kind, &key.id, Some(key.run_id)))?;
-            from = seq + 1;
-            records.extend(page);
-        }
-        if key.kind == Kind::Workflow.number() {
-            let whole = fold_workflow(&key, &records).await;
-            return whole.map(Box::new).map_err(|error| call_error(&key, error));
-        }
-        let (id, records) = (Arc::clone(&key.id), &mut records.into_iter().map(|(_, it)| it));
-        match Execution::load(key.kind, id, key.run_id, None, records) {
-            Ok(whole) if whole.seq() == last => Ok(Box::new(whole)),
-            folded => {
-                let cause =
-                    folded.map_or_else(Damage::from, |_| Damage::RecordsMissing).to_string();
-                tracing::error!(?key, cause, "the journal of a cold run cannot be read");
-                Err(Rejection::Quarantined.into())
+    fn fold(
+        &self,
+        Journal { key, last }: Journal,
+    ) -> BoxFuture<'_, Result<Box<Execution>, CallError>> {
+        Box::pin(async move {
+            let mut records = Vec::new();
+            let mut from = 1;
+            while from <= last {
+                // A pack gives a journal in one piece.
+                let (count_max, bytes_max) = (1 << 20, 256 << 20);
+                let range = RecordRange { from, to: last, count_max, bytes_max, reverse: false };
+                let page = self.store().records(&key, range).await?;
+                // Without records, it has been deleted meanwhile.
+                let (seq, _) =
+                    page.last().ok_or_else(|| missing(key.kind, &key.id, Some(key.run_id)))?;
+                from = seq + 1;
+                records.extend(page);
             }
-        }
+            if key.kind == Kind::Workflow.number() {
+                let whole = fold_workflow(&key, &records).await;
+                return whole.map(Box::new).map_err(|error| call_error(&key, error));
+            }
+            let (id, records) = (Arc::clone(&key.id), &mut records.into_iter().map(|(_, it)| it));
+            match Execution::load(key.kind, id, key.run_id, None, records) {
+                Ok(whole) if whole.seq() == last => Ok(Box::new(whole)),
+                folded => {
+                    let cause =
+                        folded.map_or_else(Damage::from, |_| Damage::RecordsMissing).to_string();
+                    tracing::error!(?key, cause, "the journal of a cold run cannot be read");
+                    Err(Rejection::Quarantined.into())
+                }
+            }
+        })
     }
 }
 

@@ -28,6 +28,7 @@ use engine::Namespace;
 use engine::execution::Kind;
 use engine::values::limits::Limits;
 use engine::values::rejection::Rejection;
+use futures_util::future::BoxFuture;
 use peers::Peers;
 use store::{Store, StoreError};
 use telemetry::call_context::CallContext;
@@ -179,11 +180,13 @@ impl Shards {
     }
 
     /// Answers the messages of executions on another node.
-    pub async fn receive_messages(&self, messages: Messages) -> Answers {
-        let answers =
-            remote_messages::receive(messages, &*self.shared.namespaces, &self.shared.inboxes)
-                .await;
-        self.confirm().await.map(|()| answers).unwrap_or_default()
+    pub fn receive_messages(&self, messages: Messages) -> BoxFuture<'_, Answers> {
+        Box::pin(async move {
+            let answers =
+                remote_messages::receive(messages, &*self.shared.namespaces, &self.shared.inboxes)
+                    .await;
+            self.confirm().await.map(|()| answers).unwrap_or_default()
+        })
     }
 }
 

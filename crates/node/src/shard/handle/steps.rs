@@ -106,12 +106,12 @@ impl Shards {
     }
 
     async fn step_any(&self, target: Target, input: Input) -> Result<StepAnswer, CallError> {
-        let again = input.needs_journal().then(|| Box::new((target.clone(), input.clone())));
+        let again = input.needs_journal().then(|| copy_of(&target, &input));
         let (answer, receiver) = oneshot::channel();
         self.send(target, Call::Step(Box::new(input), answer));
         match (self.receive(receiver).await, again) {
             (Err(CallError::Rejected(Rejection::NeedsJournal)), Some(again)) => {
-                Box::pin(self.step_whole(again.0, again.1)).await
+                self.step_whole(again.0, again.1).await
             }
             (stepped, _) => stepped,
         }
@@ -126,4 +126,9 @@ impl Shards {
             None => Ok(None),
         }
     }
+}
+
+/// Not a closure, which each crate that takes a step would compile with the clones of all inputs.
+fn copy_of(target: &Target, input: &Input) -> Box<(Target, Input)> {
+    Box::new((target.clone(), input.clone()))
 }

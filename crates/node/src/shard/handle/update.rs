@@ -85,7 +85,7 @@ impl UpdateAnswer {
         let stage = match self.history {
             Some(history) => {
                 let history = history.complete(store).await?;
-                let outcome = told_outcome(&history.fragments.concat());
+                let outcome = told_outcome(history.fragments.concat().into());
                 let missing = "history does not tell the outcome of an update";
                 UpdateStage::Completed(Box::new(outcome.ok_or_else(|| internal(missing))?))
             }

@@ -8,6 +8,7 @@ use engine::execution::{Execution, Kind, Reply, set_of};
 use engine::jobs::read;
 use engine::streams::{Address, Input, Outline, Owner, Run, Undo, View, Work};
 use engine::values::rejection::Rejection;
+use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
@@ -152,38 +153,43 @@ impl Streams {
     }
 
     /// A stream after it has learnt what has become of its owner. `None` if it is gone.
-    pub(super) async fn settled(
-        &self,
-        namespace: &Arc<Namespace>,
+    pub(super) fn settled<'a>(
+        &'a self,
+        namespace: &'a Arc<Namespace>,
         view: Option<View>,
         from: u64,
-    ) -> Result<Option<View>, CallError> {
-        let Some(mut view) = view else { return Ok(None) };
-        let mut news = None;
-        if let Some(known) = view.owner() {
-            let seen = self.owner_now(namespace, &view.address(), known).await?;
-            let runs = known.run_id().zip(seen.as_ref().and_then(Owner::run_id));
-            // The marks come before the news, so that the next call completes them after a crash.
-            if let Some(runs) = runs.filter(|(known, seen)| known != seen && view.has_producers()) {
-                Box::pin(self.undo_runs(namespace, &view, runs)).await?;
+    ) -> BoxFuture<'a, Result<Option<View>, CallError>> {
+        Box::pin(async move {
+            let Some(mut view) = view else { return Ok(None) };
+            let mut news = None;
+            if let Some(known) = view.owner() {
+                let seen = self.owner_now(namespace, &view.address(), known).await?;
+                let runs = known.run_id().zip(seen.as_ref().and_then(Owner::run_id));
+                // The marks come before the news, so that the next call completes them after a crash.
+                if let Some(runs) =
+                    runs.filter(|(known, seen)| known != seen && view.has_producers())
+                {
+                    Box::pin(self.undo_runs(namespace, &view, runs)).await?;
+                }
+                news = view.news(seen);
             }
-            news = view.news(seen);
-        }
-        // Reads of others renew a TTL without a record.
-        let may_be_stale = news.is_some() || self.has_expired(namespace, &view);
-        if let Some(news) = news {
-            match self.step_stream(namespace, &view, news).await {
-                Ok(_) | Err(CallError::Rejected(Rejection::Stream { .. })) => {}
-                Err(error) => return Err(error),
+            // Reads of others renew a TTL without a record.
+            let may_be_stale = news.is_some() || self.has_expired(namespace, &view);
+            if let Some(news) = news {
+                match self.step_stream(namespace, &view, news).await {
+                    Ok(_) | Err(CallError::Rejected(Rejection::Stream { .. })) => {}
+                    Err(error) => return Err(error),
+                }
             }
-        }
-        if may_be_stale {
-            let Some(fresh) = self.view(namespace, &view.id, Some(view.run_id), from).await? else {
-                return Ok(None);
-            };
-            view = fresh;
-        }
-        Ok(Some(view).filter(|view| !self.has_expired(namespace, view)))
+            if may_be_stale {
+                let Some(fresh) = self.view(namespace, &view.id, Some(view.run_id), from).await?
+                else {
+                    return Ok(None);
+                };
+                view = fresh;
+            }
+            Ok(Some(view).filter(|view| !self.has_expired(namespace, view)))
+        })
     }
 
     /// Returns when the caller should check an open owner again. Its stream has had no append for `silence`.
