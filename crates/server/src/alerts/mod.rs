@@ -265,7 +265,8 @@ impl Alerts<'_> {
         let (timing, clock) = (self.options.timing, &self.frontend.node.clock);
         let mut failed = None::<Message>;
         let mut backoff = BACKOFF;
-        while observed.changed().await.is_ok() {
+        // No delivery begins after the end, although the last news may be unseen.
+        while observed.changed().await.is_ok() && observed.has_changed().is_ok() {
             let time = clock.now();
             let Some(news) = lock(&self.tracker).news(&receiver.key, time, timing) else {
                 continue;
@@ -292,7 +293,8 @@ impl Alerts<'_> {
                     let pause = backoff.next_pause();
                     tracing::warn!(%receiver, error, ?pause, "an alert is not delivered yet");
                     failed = Some(message);
-                    sleep(pause).await;
+                    // The end cuts the pause short.
+                    let _ = timeout(pause, observed.clone().wait_for(|()| false)).await;
                 }
             }
         }
