@@ -64,9 +64,11 @@ fn compile(out: &Path) -> Result<Compiler> {
     resolver.add(GoogleFileResolver::new());
     let mut compiler = Compiler::with_file_resolver(resolver);
     compiler.include_imports(true).include_source_info(true).open_file("options.proto")?;
-    let schemas = fs::read_dir(SCHEMAS)?.map(|entry| Ok(entry?.path()));
+    let files = fs::read_dir(SCHEMAS)?.map(|entry| Ok(entry?.path()));
     // The order of files in a folder is not always the same, but the generated code should be.
-    compiler.open_files(schemas.collect::<io::Result<BTreeSet<_>>>()?)?;
+    let mut schemas = files.collect::<io::Result<BTreeSet<_>>>()?;
+    schemas.retain(|path| path.extension().is_some_and(|it| it == "proto"));
+    compiler.open_files(schemas)?;
     Ok(compiler)
 }
 
@@ -81,6 +83,11 @@ fn apply_options(set: &mut FileDescriptorSet, pool: &DescriptorPool) -> Result<C
             let name = format!(".{package}.{}", message.name());
             let known = pool.get_message_by_name(&name).ok_or("a message is missing")?;
             check_numbers(&known)?;
+            if known.child_messages().any(|nested| !nested.is_map_entry()) {
+                return Err(
+                    format!("{name}: a nested message would not be checked; move it out").into()
+                );
+            }
             if known.options().has_extension(&option("ordered")?) {
                 config.message_attribute(&name, "#[derive(PartialOrd, Ord)]");
             }
