@@ -76,7 +76,7 @@ pub mod storage;
 mod stream;
 mod task_queue;
 mod worker;
-pub mod workers;
+pub mod worker_heartbeats;
 mod workflow;
 
 /// Generated from the schemas in `proto/`.
@@ -118,7 +118,7 @@ pub use self::diagnosis::problem_search::{ProblemKind, unserved_problems};
 pub use self::function::apps::keep_in_sync;
 pub use self::namespace::archival::warn_of_lost_archives;
 pub use self::nexus::complete_operation::{Completion, NEXUS_SERVICE};
-use self::workers::Workers;
+use self::worker_heartbeats::Workers;
 pub use about::About;
 pub use admission::In;
 pub(crate) use call::Call;

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use uuid::Uuid;
 
 use crate::failure::Failure;
-use crate::load::Load;
+use crate::new_pack::NewPack;
 use crate::pack_index::before_all_at;
 use crate::scan_plan::{Interval, ScanPlan};
 use crate::source::{OwnShards, Source};
@@ -174,15 +174,15 @@ async fn fill_and_ship(
     let now = cold.clock.now();
     let Some(first) = plan.take(now, |_| true) else { return Ok(()) };
     let (mut next, mut rest) = (Some(first), None);
-    let mut load = Load::new(cold, source, plan.delay);
+    let mut new_pack = NewPack::new(cold, source, plan.delay);
     while let Some(interval) = next.take() {
         taken.push(interval);
-        rest = load.fill(interval).await?;
+        rest = new_pack.fill(interval).await?;
         if rest.is_none() {
             next = plan.take(now, |interval| interval.distance(&first) <= DISTANCE_MAX);
         }
     }
-    let stayed = load.ship().await?;
+    let stayed = new_pack.ship().await?;
     let now = cold.clock.now();
     stayed.into_iter().for_each(|closed| plan.stay(closed, now));
     rest.into_iter().for_each(|rest| plan.add(Interval { due: now, ..rest }));

@@ -1,6 +1,6 @@
 //! RecordWorkerHeartbeat: workers report on themselves.
 
-use crate::workers;
+use crate::worker_heartbeats;
 use proto::temporal::api::worker::v1::WorkerHeartbeat;
 use uuid::Uuid;
 
@@ -20,8 +20,8 @@ pub(crate) fn record(
     metadata: &Metadata,
     namespace: Uuid,
     heartbeats: Vec<WorkerHeartbeat>,
-) -> Result<(), workers::TooMuch> {
-    workers::check(&heartbeats)?;
+) -> Result<(), worker_heartbeats::TooMuch> {
+    worker_heartbeats::check(&heartbeats)?;
     let own = metadata.caller.connection().filter(|_| metadata.forwarded.is_none());
     if let Some(connection) = own.filter(|_| !heartbeats.is_empty()) {
         connection.expect_silence(sdk_failures::silence_max(&metadata.client_name, true));

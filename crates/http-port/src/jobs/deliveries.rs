@@ -21,7 +21,7 @@ struct Asked {
     timeout: Duration,
 }
 
-struct Handed {
+struct Delivery {
     queue: String,
     ids: Vec<String>,
     due: Instant,
@@ -32,7 +32,7 @@ pub(super) struct Deliveries {
     /// By the id of the call.
     asked: BTreeMap<u64, Asked>,
     /// By token.
-    handed: BTreeMap<String, Handed>,
+    handed: BTreeMap<String, Delivery>,
 }
 
 impl Deliveries {
@@ -61,7 +61,7 @@ impl Deliveries {
         };
         let ids = Vec::from_iter(taken.iter().flat_map(|it| &it.jobs).map(|job| job.id.clone()));
         if !ids.is_empty() && self.handed.len() < OPEN_MAX {
-            self.handed.insert(token, Handed { queue, ids, due: Instant::now() + timeout });
+            self.handed.insert(token, Delivery { queue, ids, due: Instant::now() + timeout });
         }
     }
 
@@ -76,7 +76,7 @@ impl Deliveries {
     /// The operations that mark the locks whose reports are due by `now`. Without a time, all are.
     pub(super) fn overdue(&mut self, now: Option<Instant>) -> Vec<Operation> {
         let due = self.handed.extract_if(.., |_, handed| now.is_none_or(|now| handed.due <= now));
-        due.map(|(token, Handed { queue, ids, .. })| {
+        due.map(|(token, Delivery { queue, ids, .. })| {
             // With a new token and no duration, a lock keeps its end.
             let lock = |id| Lock { id, token: token.clone(), new_token: Some(token.clone()) };
             let locks = ids.into_iter().map(lock).collect();

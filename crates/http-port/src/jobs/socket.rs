@@ -38,7 +38,7 @@ use crate::json_api::forwarded;
 use crate::web_socket;
 use crate::web_socket::Socket;
 
-/// How often a connection looks for jobs that no worker has begun, while it has handed some over.
+/// How often a connection looks for jobs that no worker has begun, while it has delivered some.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 const WAITS_MAX: usize = 10_000;
 const WAIT_BYTES_MAX: usize = 8 << 10;

@@ -308,8 +308,8 @@ pub fn waiting_for(rule: &str, held_back: &[(String, api::HeldBack)]) -> i64 {
     held_back.iter().find(|(of, _)| *of == id).map_or(0, |(_, counts)| counts.waiting)
 }
 
-fn line_at(reservation: &Bytes, catalog: &Catalog, found: &mut Found<'_>) -> Read<Option<Line>> {
-    let reservation: Reservation = found.get(reservation)?.unwrap_or_default();
+fn line_at(key: &Bytes, catalog: &Catalog, found: &mut Found<'_>) -> Read<Option<Line>> {
+    let reservation: Reservation = found.get(key)?.unwrap_or_default();
     let Some(used) = reservation.next_gate() else { return Ok(None) };
     let Gate { held, waiting, .. } = found.get(&Table::Gates.row(&used.gate))?.unwrap_or_default();
     let (limit, is_rate) = match used.demand(&reservation.function_id, catalog) {

@@ -1,4 +1,4 @@
-//! `remove` and `removeChildren`. A large tree needs [steps](super::removal).
+//! `remove` and `removeChildren`. A large tree needs [steps](super::remove_tree).
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -28,7 +28,7 @@ const JOURNAL_BYTES: (u64, u64) = (8 << 10, 32 << 10);
 
 type Journal = Vec<(u64, Bytes)>;
 
-pub(crate) struct Load<'a> {
+pub(crate) struct NewPack<'a> {
     cold: &'a Cold,
     source: &'a Source<'a>,
     delay: Duration,
@@ -43,7 +43,7 @@ pub(crate) struct Load<'a> {
     is_admitted: bool,
 }
 
-impl<'a> Load<'a> {
+impl<'a> NewPack<'a> {
     pub(crate) fn new(cold: &'a Cold, source: &'a Source<'a>, delay: Duration) -> Self {
         let builder = Builder::new(source.namespace.id, &source.namespace.name);
         let (cuts, seen, stayed) = Default::default();
