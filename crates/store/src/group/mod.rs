@@ -6,6 +6,7 @@
 //! ([`Runs`]), or the store reads it first: [`Runs::missing`], then [`Group::marks`].
 
 mod attributes;
+pub(crate) mod load;
 mod runs;
 mod shards;
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 
 use super::apply::{self, Others, UNKNOWN_HOLDER};
@@ -19,12 +19,17 @@ use super::statement::{Parameters, bigint};
 use super::{ownership, packs};
 use crate::audit::{AuditEntry, next_time};
 use crate::error::StoreError;
+use crate::group::load::Load;
 use crate::group::{Group, Run, Runs, Shards, compared};
 use crate::item::{Counters, Item, Reply, Verdict, batches, conflict, has_room, reply};
 use crate::packs::change::PackWriter;
 
 /// How long after a change of the counts the writer deletes those that are 0.
 const TIDY_AFTER: Duration = Duration::from_secs(60);
+/// A group with this many items shows that the load is high. A node of a cluster has only some of the shards.
+const LARGE: usize = 12;
+/// How long a small group waits for more items then. The timer rounds it up to at most twice as much.
+const WAIT: Duration = Duration::from_millis(1);
 
 pub(super) enum Request {
     Write(Item),
@@ -104,6 +109,7 @@ impl Writer {
     /// Works until it is closed, or until the store is dropped.
     pub(super) async fn run(mut self, mut queue: UnboundedReceiver<Request>) {
         let (mut next, mut alarms) = (None, self.node.status.primary.alarms());
+        let mut load = Load::<LARGE>::default();
         let closer = loop {
             if self.node.heartbeat_at() <= Instant::now() {
                 // The node logs a failure, and the next commit reports it.
@@ -127,8 +133,12 @@ impl Writer {
             };
             match request {
                 Ok(Some(Request::Write(first))) => {
+                    if load.expects_more_than(1 + queue.len()) && self.has_peers() {
+                        sleep(WAIT).await;
+                    }
                     let items;
                     (items, next) = gather(first, &mut queue);
+                    load.note_group(items.len());
                     self.commit(items).await;
                 }
                 Ok(Some(Request::Heartbeat(asked, reply))) if asked <= self.last_heartbeat.0 => {
@@ -151,6 +161,11 @@ impl Writer {
         drop(queue);
         self.node.leave().await;
         drop(closer.map(|reply| reply.send(Ok(()))));
+    }
+
+    /// A single node has all shards, so its groups are large without a wait.
+    fn has_peers(&self) -> bool {
+        self.node.status.view.borrow().members.len() > 1
     }
 
     async fn heartbeat(&mut self) -> Result<(), StoreError> {

@@ -5,12 +5,11 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use super::reader::Job;
+use crate::group::load::Load;
 use crate::item::{Item, Reply, batches, has_room};
 
 /// A group with this many items shows that the load is high.
 const LARGE: usize = 24;
-/// The load then counts as high for this many groups.
-const BUSY_FOR: u32 = 32;
 /// How long a small group waits for more items then.
 const WAIT: Duration = Duration::from_micros(700);
 /// How often a group waits for more deletions.
@@ -41,24 +40,19 @@ pub(super) enum ApplierRequest {
     Stop,
 }
 
-/// Decides how much goes into one transaction.
-///
-/// Shards commit independently, so under load their batches arrive one by one. A fast disk would then get many small
-/// transactions that write the same pages again and again. So while groups are often large, a small one waits a moment.
-/// A few callers never cause a large group. After a burst, only their next [`BUSY_FOR`] commits wait.
+/// Decides how much goes into one transaction. Under load, a small group waits for more.
 ///
 /// Runs that expire together share their pages, but belong to all shards. So a group also waits while deletions keep arriving.
 #[derive(Default)]
 pub(super) struct Gatherer {
-    /// For how many more groups the load counts as high.
-    busy_for: u32,
+    load: Load<LARGE>,
 }
 
 impl Gatherer {
     /// Whether a group waits now. It has done so `waits` times, the last time with `seen` items.
     fn expects_more(&self, group: &[Item], seen: usize, waits: u32) -> bool {
         let mut new_writes = batches(&group[seen..]).flat_map(|batch| &batch.writes);
-        waits == 0 && self.busy_for > 0 && group.len() < LARGE
+        waits == 0 && self.load.expects_more_than(group.len())
             || waits < DELETION_WAITS_MAX && new_writes.any(|write| write.delete)
     }
 
@@ -90,8 +84,7 @@ impl Gatherer {
                 Err(_) => break,
             }
         }
-        self.busy_for =
-            if group.len() < LARGE { self.busy_for.saturating_sub(1) } else { BUSY_FOR };
+        self.load.note_group(group.len());
         (group, None)
     }
 }
@@ -101,6 +94,7 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
+    use crate::group::load::BUSY_FOR;
     use crate::model::{Batch, ExecutionKey, Write};
 
     #[test]
