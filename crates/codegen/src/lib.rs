@@ -67,9 +67,15 @@ fn compile(out: &Path) -> Result<Compiler> {
     let files = fs::read_dir(SCHEMAS)?.map(|entry| Ok(entry?.path()));
     // The order of files in a folder is not always the same, but the generated code should be.
     let mut schemas = files.collect::<io::Result<BTreeSet<_>>>()?;
-    schemas.retain(|path| path.extension().is_some_and(|it| it == "proto"));
+    schemas.retain(|path| is_schema(path));
     compiler.open_files(schemas)?;
     Ok(compiler)
+}
+
+/// Editors and macOS leave hidden files with the extension of the original.
+fn is_schema(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    name.ends_with(".proto") && !name.starts_with('.')
 }
 
 /// Checks the crate's own messages, and carries out what `options.proto` describes.
