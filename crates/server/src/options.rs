@@ -41,13 +41,13 @@ pub struct Options {
     pub ui_url: Option<String>,
     /// Only applies with `access`.
     pub sign_in: SignInOptions,
-    /// Without access control, everybody who reaches a port may do everything. Calls of [`Server::api`] always may.
+    /// Without access control, everybody who reaches a port may do everything. Calls of [`Server::api`](crate::Server::api) always may.
     pub access: Option<AccessOptions>,
     /// Sends alerts by webhook or e-mail.
     pub alerts: Option<AlertOptions>,
     /// Sends OpenTelemetry traces.
     pub traces: Option<TraceOptions>,
-    /// For clients in other processes. Without ports, only [`Server::api`] reaches the server.
+    /// For clients in other processes. Without ports, only [`Server::api`](crate::Server::api) reaches the server.
     pub ports: Option<Ports>,
     /// Makes all ports use TLS.
     pub tls: Option<TlsOptions>,

@@ -95,7 +95,7 @@ where
     rpc_or_worker(handle, scope, about, access, |_| false)
 }
 
-/// As [`rpc`]. The role `worker` is enough for a request that `is_of_sdk` knows as one that an SDK makes for its worker.
+/// As [`rpc()`]. The role `worker` is enough for a request that `is_of_sdk` knows as one that an SDK makes for its worker.
 pub(crate) fn rpc_or_worker<R, N, A, F>(
     handle: impl Fn(Call<R, N>) -> F + Send + Sync + 'static,
     scope: Scope,

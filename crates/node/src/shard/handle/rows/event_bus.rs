@@ -43,7 +43,7 @@ impl Shards {
         }
     }
 
-    /// Carries out one of [`engine::encoded::event_bus::read`], on any node.
+    /// Carries out one of [`engine::events::event_bus::read`], on any node.
     ///
     /// # Errors
     /// The store is unavailable, or a row is damaged.
