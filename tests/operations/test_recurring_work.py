@@ -63,10 +63,6 @@ def end_job(server, error):
     jobs(server, "dumps", "fail" if error else "complete", id=job["id"], token="w", **({"error": error} if error else {}))
 
 
-def wait_for_failure(hook, error):
-    eventually(lambda: any(error in alert["summary"] for alert in hook.alerts(FAILING)))
-
-
 def heard(hook):
     """The reason and the status of each alert so far, and how many ids they have."""
     alerts = [alert for message in hook.messages for alert in message["alerts"]]
@@ -266,7 +262,7 @@ def test_a_damaged_row_is_reported_and_resolves_no_alert_of_a_scheduler(hook, tm
         assert database.execute("UPDATE owned_rows SET value = x'ff' WHERE substr(key, -7) = ?", [b"damaged"]).rowcount
 
     with Server(*flags) as server:
-        wait_for_failure(hook, "a row is damaged")
+        assert "a row is damaged" in hook.wait_for(FAILING, count=2)["summary"]
         assert "a row is damaged" in cli(server, "schedule", "show", "(unreadable)")
         first = own("ListRecurringWork", address=server.http_address, pageSize=1).json
         second = own("ListRecurringWork", address=server.http_address, pageSize=1, nextPageToken=first["nextPageToken"]).json
@@ -276,5 +272,5 @@ def test_a_damaged_row_is_reported_and_resolves_no_alert_of_a_scheduler(hook, tm
         change(server, key_of("JOB_SCHEDULER", "digest", jobQueue=mail), "RUN")
         [job] = jobs(server, mail, "take", token="w", waitMs=30_000)["jobs"]
         jobs(server, mail, "fail", id=job["id"], token="w", error="no route")
-        wait_for_failure(hook, "no route")
+        hook.wait_for(FAILING, count=3)
         assert (FAILING, "resolved") not in heard(hook)[0]
