@@ -456,7 +456,7 @@ def test_each_alert_rule_is_tested_and_has_a_runbook():
 
 
 def test_each_alert_of_the_server_is_named_in_a_runbook():
-    table = (ROOT / "docs/operate/alerts.md").read_text().split("| reason |")[1].split("\n\n")[0]
+    table = (ROOT / "docs/reference/alerts.md").read_text().split("| reason |")[1].split("\n\n")[0]
     reasons = set(re.findall(r"`(\w+)`", " ".join(re.findall(r"(?m)^\|(.*?)\|", table))))
     runbooks = "".join(path.read_text() for path in (ROOT / "docs/operate/runbooks").glob("*.md"))
     signs = "".join(re.findall(r"(?s)## How you notice(.*?)\n## ", runbooks))

@@ -1,4 +1,4 @@
-"""A real HAProxy on loopback, with the configuration of docs/operate/load-balancer.md."""
+"""A real HAProxy on loopback, with the configuration of docs/operate/cluster.md."""
 
 import csv
 import re
@@ -10,7 +10,7 @@ from pathlib import Path
 from client import PATIENCE, eventually
 from own_server import free_port
 
-_MANUAL = Path(__file__).parents[2] / "docs/operate/load-balancer.md"
+_MANUAL = Path(__file__).parents[2] / "docs/operate/cluster.md"
 # The ports of the manual, and the attributes that have their addresses here and in a node.
 _ADDRESSES = {"7233": "address", "7243": "http_address", "8233": "ui_address"}
 # Only faults of the configuration are printed, and not each change of a node's state.

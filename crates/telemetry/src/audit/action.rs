@@ -1,4 +1,4 @@
-//! The actions that are no RPCs (docs/operate/audit-log.md#actions).
+//! The actions that are no RPCs (docs/reference/audit-log.md#actions).
 
 macro_rules! actions {
     ($($id:ident = $name:literal;)*) => {
@@ -36,7 +36,7 @@ actions! {
 mod tests {
     #[test]
     fn each_is_documented() {
-        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/operate/audit-log.md");
+        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/audit-log.md");
         let page = std::fs::read_to_string(page).unwrap();
         for action in super::ALL {
             assert!(page.contains(&format!("`{action}`")), "{action}");
