@@ -187,6 +187,10 @@ class Trial:
         """The values that a block prints as JSON, one in each line."""
         return [json.loads(line) for line in (await self.run(name, **variables)).splitlines()]
 
+    async def run_as_json(self, name, **variables):
+        """The output of a block that is one `steadfast` command, with `-o json`."""
+        return json.loads(await self.run(name, flags=" -o json", **variables))
+
     async def client(self, role="write"):
         return await Client.connect(self.address, api_key=self.key(role), tls=False)
 

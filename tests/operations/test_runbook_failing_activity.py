@@ -25,10 +25,10 @@ async def test_failing_activity(tmp_path):
 
             for handle in (first, hopeless, *others):
                 await until(lambda handle=handle: pending(handle))
-            assert re.search(r"total: 4, values: .*the bank is down", await trial.run("group"))
+            assert re.search(r"! .*\b4 .*the bank is down", await trial.run("group"))
             why = await trial.run("why", WORKFLOW_ID="a")
             assert "steadfast runbook failing-activity" in why
-            activity_id = re.search(r"--activity-id (\w+)", why)[1]
+            activity_id = re.search(r"activity retry (\w+)", why)[1]
             attempts = await trial.run_json("attempts", ACTIVITY_ID=activity_id)
             assert (attempts[0]["attempt"], attempts[0]["error"]) == (1, "the bank is down")
 
@@ -45,10 +45,10 @@ async def test_failing_activity(tmp_path):
             bank.is_down = False
             await trial.run("retry", WORKFLOW_ID="a")
             await results(first)
-            assert "Total: 2" in await trial.run("count")
+            assert len(await trial.run_as_json("list")) == 2
             await trial.run("retry-all")
             await results(*others)
-            assert "Total: 0" in await trial.run("count")
+            assert await trial.run_as_json("list") == []
             await counted(client, "ExecutionStatus = 'Completed'", 3)
 
             bank.hangs = True

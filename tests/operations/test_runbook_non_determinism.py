@@ -46,7 +46,7 @@ async def test_non_determinism(tmp_path):
 
         async with await trial.worker([Changed], bank.activities):
             await approve(rolled_back)
-            assert " a " in await trial.run("list")
+            assert "a" in (await trial.run("list")).split()
             why = await trial.run("why", WORKFLOW_ID="a")
             assert "check_fraud" in why and "steadfast runbook non-determinism" in why
         async with await trial.worker([Order], bank.activities):
@@ -68,9 +68,9 @@ async def test_non_determinism(tmp_path):
             await approve(*reset)
             await trial.run("reset", WORKFLOW_ID="c")
             await results(client.get_workflow_handle("c"))
-            assert "Total: 2" in await trial.run("count")
+            assert len(await trial.run_as_json("list")) == 2
             await trial.run("reset-all")
             await counted(client, "ExecutionStatus = 'Completed'", 6)
-            assert "Total: 0" in await trial.run("count")
+            assert await trial.run_as_json("list") == []
         # As the runbook warns, a reset repeats steps.
         assert [bank.done["reserve", id_] for id_ in "abcde"] == [1, 1, 2, 2, 2]

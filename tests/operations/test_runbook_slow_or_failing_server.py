@@ -22,7 +22,7 @@ async def test_slow_or_failing_server(tmp_path):
         trial.signal(signal.SIGSTOP)
         assert "timed out" in await trial.run("ready", fails=True)
         await trial.run("restart")
-        assert "Total: 1" in await trial.run("check")
+        assert "Workflows  1 running" in await trial.run("check")
 
         # A server that cannot start, because another program has its port.
         trial.systemctl("stop")

@@ -19,13 +19,13 @@ async def test_stuck_functions(tmp_path):
 
         async def until_why_says(words):
             async def check():
-                return words in await trial.run("why", FUNCTION="shop-mail")
+                return words in await trial.run("why")
 
             await until(check)
 
         async def until_failed(count):
             async def check():
-                return [it["failedCount"] for it in await trial.run_json("functions")] == [str(count)]
+                return [it["failed"] for it in await trial.run_as_json("functions")] == [count]
 
             await until(check)
 
@@ -35,11 +35,12 @@ async def test_stuck_functions(tmp_path):
         async def has_run():
             return trial.api("namespaces/default/function-runs").get("runs")
 
-        await until(has_run)
+        [run] = await until(has_run)
+        assert run["id"] in await trial.run("runs", FUNCTION="shop-mail", RUN=run["id"])
         await until_why_says("cannot reach the app")
-        [event] = await trial.run_json("events", EVENT="paid")
-        assert event["outcomes"][0]["functionId"] == "shop-mail"
+        [event] = await trial.run_as_json("events", EVENT="paid")
+        assert event["outcomes"][0]["function"] == "shop-mail"
         register(f"http://{trial.http}/no-app")
         await until_failed(1)
-        await trial.run("rerun")
+        await trial.run("rerun", flags=" --yes")
         await until_failed(2)

@@ -6,9 +6,6 @@ from runbook import Trial
 
 async def test_stuck_jobs(tmp_path):
     with Trial("stuck-jobs", tmp_path) as trial:
-        define = trial.blocks["queues"][0].splitlines()[0] + "\n"
-        for name in ["resume", "errors", "retry"]:
-            trial.blocks[name] = (define + trial.blocks[name][0], *trial.blocks[name][1:])
 
         def call(operation, **arguments):
             address = trial.env["HTTP"].removeprefix("http://")
@@ -19,11 +16,11 @@ async def test_stuck_jobs(tmp_path):
         for job in call("take", token="t", count=250)["jobs"]:
             call("fail", id=job["id"], error="421 try later")
         call("pause")
-        [found] = await trial.run_json("queues")
-        assert (found["name"], found["paused"], found["waiting"], found["failed"]) == ("mail", True, 1, 250)
+        [found] = await trial.run_as_json("queues")
+        assert (found["name"], found["isPaused"], found["waiting"], found["failed"]) == ("mail", True, 1, 250)
         assert "The queue mail is paused." in await trial.run("why", QUEUE="mail")
         await trial.run("resume")
-        assert "250 421 try later" in await trial.run("errors")
-        await trial.run("retry")
-        [found] = await trial.run_json("queues")
-        assert (found["paused"], found["waiting"], found["failed"]) == (False, 251, 0)
+        assert "421 try later" in await trial.run("errors")
+        await trial.run("retry", flags=" --yes")
+        [found] = await trial.run_as_json("queues")
+        assert (found["isPaused"], found["waiting"], found["failed"]) == (False, 251, 0)

@@ -11,14 +11,18 @@ from temporalio.client import WorkflowFailureError
 
 async def test_the_list_of_problems(tmp_path):
     with Trial("README", tmp_path) as trial:
+
+        async def problems():
+            return (await trial.run_as_json("problems"))["problems"]
+
         await trial.run("api")
-        assert await trial.run_json("problems") == []
+        assert await problems() == []
         client, bank = await trial.client(), Bank()
         async with await trial.worker([Payment], bank.activities):
             await start(client, "Order", "order-1")
-            (problem,) = await until(lambda: trial.run_json("problems"))
+            (problem,) = await until(problems)
         assert problem["reason"] == "REASON_UNKNOWN_WORKFLOW_TYPE"
-        assert (problem["count"], problem["example"]) == ("1", "order-1")
+        assert (problem["count"], problem["command"].split()[:3]) == (1, ["steadfast", "why", "order-1"])
 
 
 async def test_stuck_workflow(tmp_path):
@@ -32,11 +36,11 @@ async def test_stuck_workflow(tmp_path):
             why = await trial.run("why", WORKFLOW_ID="order-1")
             assert "Order" in why.splitlines()[0]
             assert "steadfast runbook stuck-workflow" in why
-            assert "Total: 3" in await trial.run("count")
+            assert len(await trial.run_as_json("list")) == 3
 
         async with await trial.worker([Payment, Order], bank.activities):
             await waiting(*orders)
-            assert "Total: 0" in await trial.run("count")
+            assert await trial.run_as_json("list") == []
             why = await trial.run("why")
             assert "approve" in why and "Runbook" not in why
             await trial.run("signal", SIGNAL="approve", INPUT='"Ann"')

@@ -4,7 +4,7 @@ Both versions are scripts that run this build. The test plays a new version's ch
 number in the file. The migrations themselves have their tests in the store.
 """
 
-import json
+import re
 import shlex
 import sqlite3
 import subprocess
@@ -35,7 +35,7 @@ async def test_upgrade(tmp_path):
         client, bank = await trial.client(), Bank()
 
         async def running(block):
-            return json.loads((await trial.run(block)).splitlines()[-1])["running"]
+            return re.search(r"Workflows +(\d+) running", await trial.run(block))[1]
 
         async def finish(order):
             await order.signal("approve", "Ann")

@@ -94,8 +94,8 @@ test('a command can be copied', async () => {
   const { page, close } = await open('/runbooks/stuck-workflow', { permissions: ['clipboard-read', 'clipboard-write'] });
   // The button shows its check mark for only a second.
   await page.clock.pauseAt(Date.now() + 3_600_000);
-  await page.locator('figure', { hasText: '--limit 20' }).getByRole('button').click();
+  await page.locator('figure', { hasText: 'SteadfastStuck' }).getByRole('button').click();
   await page.locator('figure use[href="#s-ok"]').waitFor({ state: 'attached' });
-  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), "temporal workflow list --query 'SteadfastStuck = true' --limit 20");
+  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), "steadfast workflow list --query 'SteadfastStuck = true'");
   await close();
 });
