@@ -44,6 +44,24 @@ jobs:
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
           cargo xtask test core lint
 
+  # The manual as static files, for any web server.
+  site:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    env:
+      RUSTUP_TOOLCHAIN: "1.95"
+    steps:
+      - uses: actions/checkout@v5
+      - uses: mamba-org/setup-micromamba@v3
+      - run: |
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+          cargo xtask setup site
+          cargo xtask docs
+      - uses: actions/upload-artifact@v6
+        with:
+          name: site
+          path: target/site
+
   # The packages have the program of the image, so each architecture compiles once, and the tests run the file that users get.
   linux:
     needs: names

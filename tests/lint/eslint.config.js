@@ -14,5 +14,5 @@ export default defineConfig(
   { files: ['**/!(*.*)'] },
   { ignores: ['crates/ui/**'], languageOptions: { globals: globals.node } },
   // The UI's tests also hand functions to the browser.
-  { files: ['crates/ui/**', 'tests/ui/**'], languageOptions: { globals: globals.browser } },
+  { files: ['crates/ui/**', 'tests/ui/**', 'site/browser.js', 'site/search/dialog.js', 'tests/site/**'], languageOptions: { globals: globals.browser } },
 );

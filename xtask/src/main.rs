@@ -4,6 +4,7 @@
 
 mod circles;
 mod dist;
+mod docs;
 mod layers;
 mod references;
 mod sim;
@@ -33,6 +34,7 @@ cargo xtask dist [--target TRIPLE] [--binary FILE] [--out FOLDER] [--url BASE]
                          builds the program, or takes FILE, and packs it and the clients into target/packages; BASE is where that will be served
 cargo xtask dist gather [--out FOLDER] [--url BASE]
                          the install script, the formula, npm's launcher, the clients and the sums, for the packages of all platforms in FOLDER
+cargo xtask docs         builds the manual as a site with search, into target/site
 cargo xtask sim          a cluster under faults: --seeds N runs many seeds, --seed S shows one
 cargo xtask tidy         the project's own rules for its source";
 
@@ -52,6 +54,7 @@ fn main() -> ExitCode {
         ["setup", names @ ..] => test::setup::run(names),
         ["dist", "gather", arguments @ ..] => dist::gather(arguments),
         ["dist", arguments @ ..] => dist::pack(arguments),
+        ["docs"] => docs::build(),
         ["sim", arguments @ ..] => sim::run(arguments),
         ["tidy"] => tidy::check(),
         _ => Err(USAGE.to_owned()),

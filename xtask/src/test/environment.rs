@@ -83,7 +83,7 @@ fn is_users_setting(name: &str) -> bool {
 }
 
 /// Runs `script` in the root of the repository, where it finds programs as `tests/run` does. It ends at its first error.
-pub(super) fn shell(script: &str) -> Command {
+pub(crate) fn shell(script: &str) -> Command {
     let script = format!("set -eo pipefail; source tests/shared/environment.sh\n{script}");
     let mut command = Command::new("bash");
     command.args(["-c", &script, "bash"]).current_dir(root());

@@ -1,7 +1,7 @@
 //! `cargo xtask test`: checks what the chosen suites need, builds, runs them, and reports. `table` has the suites.
 
-mod environment;
-mod needs;
+pub(crate) mod environment;
+pub(crate) mod needs;
 mod output;
 mod process;
 mod report;

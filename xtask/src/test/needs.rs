@@ -6,7 +6,7 @@ use super::environment;
 use super::suite::Suite;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Need {
+pub(crate) struct Need {
     pub(super) name: &'static str,
     /// A command that succeeds if the need is met.
     probe: &'static str,
@@ -114,6 +114,8 @@ pub(super) const CARGO_DENY: Need =
 pub(super) const ETCD: Need = need("etcd", "command -v etcd", Source::Conda("etcd=3.4.16"));
 pub(super) const HELM: Need =
     need("helm", "command -v helm", Source::Conda("kubernetes-helm=4.2.0"));
+pub(crate) const MDBOOK: Need =
+    need("mdbook", "mdbook --version | grep -F v0.5.", Source::Conda("mdbook=0.5.2"));
 pub(super) const SEAWEEDFS: Need =
     need("weed", r#"command -v "$WEED""#, Source::Conda("seaweedfs=4.18"));
 pub(super) const TEMPORAL: Need =
@@ -142,7 +144,7 @@ pub(super) const HISTORY: Need =
     need("git-history", "git cat-file -e 30b8f571", Source::Manual("git fetch --unshallow"));
 
 impl Need {
-    pub(super) fn is_met(&self) -> bool {
+    pub(crate) fn is_met(&self) -> bool {
         let mut probe = environment::shell(self.probe);
         probe.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         probe.status().is_ok_and(|status| status.success())
