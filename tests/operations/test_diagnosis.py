@@ -216,3 +216,51 @@ def test_failing_code_comes_before_a_failing_activity_in_why_and_in_the_list(wat
     assert "TypeError" in watched.problem("WORKFLOW_CODE_FAILS")["query"]
     why = watched.get(f"workflows/{w.id}/why")["explanation"]
     assert (why["condition"], why["reason"]) == ("CONDITION_STUCK", "REASON_WORKFLOW_CODE_FAILS")
+
+
+def fail_work(watched, kind, app):
+    """Lets one piece of work fail for good, and returns the reason of its problem."""
+    if kind == "jobQueue":
+        job_that_fails(watched.server, "pay", "card of ann@example.com declined")
+        return "JOBS_FAILED"
+    if kind == "workflowType":
+        Scene(watched.server.client).begin(fail("card 4242424242 declined"))
+        return "FAILED"
+    send_to_new_function(watched.server, app, retries=0)
+    return "FUNCTION_FAILS"
+
+
+def mark_as_expected(watched, key):
+    marked = request("POST", "/api/v1/namespaces/default/expected-errors", {"key": key}, address=watched.server.http_address)
+    return marked.json["expectedError"]["id"]
+
+
+@pytest.mark.parametrize("kind", ["jobQueue", "workflowType", "functionId"])
+def test_an_expected_error_is_counted_and_not_reported_until_its_mark_is_removed(watched, broken_app, kind):
+    reason = fail_work(watched, kind, broken_app)
+    key, alert = watched.problem(reason)["errorKey"], reason.title().replace("_", "")
+    watched.hook.wait_for(alert)
+
+    mark = mark_as_expected(watched, key)
+    assert "problems" not in watched.get("problems")
+    assert re.search("Nothing needs attention.*1 expected error", watched.overview())
+    assert watched.get(f"trend?workType.{kind}={key['workType'][kind]}")["total"]["failedCount"] == "1"
+
+    watched.restart()
+    assert "problems" not in watched.get("problems")
+    request("DELETE", f"/api/v1/namespaces/default/expected-errors/{mark}", address=watched.server.http_address)
+    assert [it["errorKey"] for it in watched.get("problems")["problems"]] == [key]
+
+
+def test_an_expected_error_sends_no_alert_and_hides_nothing_else(watched):
+    mark = mark_as_expected(watched, {"workType": {"jobQueue": "pay"}, "error": "declined"})
+    job_that_fails(watched.server, "pay", "declined")
+    job_that_fails(watched.server, "pay", "declined by the firewall")
+    job_that_fails(watched.server, "refund", "declined")
+    watched.hook.wait_for("JobsFailed", count=2)
+    assert sorted(alert["summary"] for alert in watched.hook.alerts("JobsFailed", "firing")) == [
+        "1 job of pay has failed with declined by the firewall.",
+        "1 job of refund has failed with declined.",
+    ]
+    request("DELETE", f"/api/v1/namespaces/default/expected-errors/{mark}", address=watched.server.http_address)
+    assert watched.hook.wait_for("JobsFailed", count=3)["summary"] == "1 job of pay has failed with declined."

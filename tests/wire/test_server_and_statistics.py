@@ -4,6 +4,7 @@ import uuid
 
 import pytest
 from client import eventually
+from commands import fail
 from own_service import own
 
 pytestmark = pytest.mark.ours
@@ -52,3 +53,18 @@ def test_statistics(w):
 def test_times_without_events_have_no_points():
     later = own("GetStatistics", startTime="2100-01-01T00:00:00Z").json
     assert "points" not in later
+
+
+def test_trend(w):
+    of_type = {"workType.workflowType": f"T-{uuid.uuid4().hex}"}
+    w.begin(fail("no"), workflow_type={"name": of_type["workType.workflowType"]})
+    assert eventually(lambda: own("GetTrend", **of_type).json["total"].get("failedCount")) == "1"
+    day = own("GetTrend", period="86400s", **of_type).json
+    assert (day["interval"], len(day["points"])) == ("1800s", 48)
+    assert [own("GetTrend", period=period, **of_type).status for period in ["0s", "-1s", "700000s"]] == [400] * 3
+    assert own("GetTrend").status == 400
+
+
+def test_used_features(w):
+    w.begin()
+    eventually(lambda: "FEATURE_WORKFLOWS" in own("ListUsedFeatures").json.get("features", []))

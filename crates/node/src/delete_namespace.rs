@@ -37,6 +37,7 @@ impl Node {
     /// Deletes the executions, task queue settings, saved views, apps, quota, statistics, metrics and worker deployments of a namespace.
     async fn empty(&self, namespace: &Arc<Namespace>) -> Result<(), CallError> {
         self.task_queue_configs.remove_namespace(namespace.id).await?;
+        self.expected_errors.remove_namespace(namespace.id).await?;
         self.saved_views.remove_namespace(namespace.id).await?;
         self.functions.apps.remove_namespace(namespace.id).await?;
         self.quotas.remove_namespace(namespace.id).await?;

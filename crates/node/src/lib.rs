@@ -82,6 +82,7 @@ use crate::outbound::nexus::{
 };
 use crate::quotas::Quotas;
 use crate::registry::Registries;
+use crate::registry::expected_errors::ExpectedErrors;
 use crate::registry::namespaces::NamespaceById;
 use crate::registry::saved_views::SavedViews;
 use crate::registry::task_queues::TaskQueueConfigs;
@@ -162,6 +163,7 @@ pub struct Node {
     pub task_queue_configs: Arc<TaskQueueConfigs>,
     pub deployments: Arc<Deployments>,
     pub saved_views: SavedViews,
+    pub expected_errors: ExpectedErrors,
     pub functions: Arc<Functions>,
     pub quotas: Quotas,
     pub statistics: Arc<Statistics>,
@@ -224,6 +226,7 @@ impl Node {
             let formats = Formats::open(registries).await?;
             let lost_commits =
                 LostCommits::open(&*store, peers.as_deref(), options.clock.now()).await?;
+            let expected_errors = ExpectedErrors::open(registries).await?;
             let saved_views = SavedViews::open(registries).await?;
             let (transport, refusal) = (options.app_transport.clone(), options.outbound_refusal);
             let functions =
@@ -299,6 +302,7 @@ impl Node {
                 task_queue_configs: configs,
                 deployments,
                 saved_views,
+                expected_errors,
                 functions,
                 quotas,
                 statistics,

@@ -1,4 +1,4 @@
-//! Counts what happens in each namespace, for GetStatistics. The rules are in [`engine::explain::statistics`].
+//! Counts what happens in each namespace, for GetStatistics and GetTrend. The rules are in [`engine::explain::statistics`].
 //!
 //! Counting changes a few numbers in memory. A task writes them at most every five minutes, and only if there is
 //! something new. A crash loses what was not written yet.
@@ -16,8 +16,11 @@ use base::sync::{Mutex, lock};
 use bytes::Bytes;
 use clock::Clock;
 use engine::execution::Observation;
+use engine::explain::statistics::trend::{Trend, overflow_of};
 use engine::explain::statistics::{HOUR, Hour, KEPT, POINT, number_of};
+use engine::explain::work_type::WorkType;
 use engine::values::time::Timestamp;
+use proto::steadfast::api::v1::GetTrendResponse;
 use store::{Store, StoreError};
 use tokio::sync::Notify;
 use uuid::Uuid;
@@ -52,6 +55,12 @@ struct Recent {
     cleaned: i64,
 }
 
+impl Recent {
+    fn hours(&self) -> impl Iterator<Item = &Hour> {
+        self.before.iter().chain([&self.hour])
+    }
+}
+
 impl PeerRequest for AskHours {
     const KIND: Kind = Kind::Statistics;
     type Response = Hours;
@@ -79,13 +88,15 @@ impl Statistics {
                 let (kind, now) = (&workflow.workflow_type, self.clock.now());
                 self.count(namespace, now, |hour| hour.closed(*status, kind, *took, now));
             }
-            Observation::JobsEnded { completed, failed } => {
+            Observation::JobEnded { queue, has_failed, took } => {
                 let now = self.clock.now();
-                self.count(namespace, now, |hour| hour.jobs_ended(*completed, *failed, now));
+                self.count(namespace, now, |hour| hour.job_ended(queue, *has_failed, *took, now));
             }
-            Observation::FunctionRunEnded { has_failed } => {
+            Observation::FunctionRunEnded { function_id, has_failed, took } => {
                 let now = self.clock.now();
-                self.count(namespace, now, |hour| hour.function_run_ended(*has_failed, now));
+                self.count(namespace, now, |hour| {
+                    hour.function_run_ended(function_id, *has_failed, *took, now)
+                });
             }
             _ => {}
         }
@@ -163,11 +174,11 @@ impl Statistics {
                 // Shards read the clock at slightly different times. The hour before must not begin again.
                 return recent.hour.number + 1 >= hour;
             }
-            let hours = recent.before.iter().chain([&recent.hour]);
-            writes.extend(hours.map(|hour| {
-                let bytes: Bytes = hour.to_bytes().into();
-                (self.key(*namespace, hour.number), Some(bytes))
-            }));
+            for hour in recent.hours() {
+                let entries =
+                    self.trend_entries(*namespace, hour, "").chain([self.entry(*namespace, hour)]);
+                writes.extend(entries.map(|(key, bytes)| (key, Some(bytes))));
+            }
             written.push((*namespace, recent.cleaned < today));
             true
         });
@@ -218,21 +229,65 @@ impl Statistics {
         for day in first..=number_of(DAY, now) {
             entries.extend(store.meta_scan(&of_day(namespace, day)).await?);
         }
-        // What a process has in memory is newer than what it has written.
-        let asked = AskHours { namespace: namespace.into() };
-        entries.extend(self.answer(&asked).entries);
+        let asked = AskHours { namespace: namespace.into(), ..AskHours::default() };
+        entries.extend(self.in_memory(peers, &asked).await);
+        Ok(entries.values().filter_map(|bytes| Hour::from_bytes(bytes)).collect())
+    }
+
+    /// What all servers have counted of one work type in the last `period`.
+    pub async fn trend(
+        &self,
+        store: &dyn Store,
+        peers: Option<&Peers>,
+        namespace: Uuid,
+        work_type: &WorkType,
+        period: Duration,
+    ) -> Result<GetTrendResponse, StoreError> {
+        let own = self.read_trend(store, peers, namespace, work_type).await?;
+        let mut overflow =
+            self.read_trend(store, peers, namespace, &overflow_of(work_type)).await?;
+        // A name that has got an entry is counted for the rest of the hour.
+        overflow.retain(|suffix, _| !own.contains_key(suffix));
+        let [own, uncounted] =
+            [own, overflow].map(|all| Trend::sum(all.values().map(|it| &it[..])));
+        Ok(own.shown(&uncounted, period, self.clock.now()))
+    }
+
+    /// The entries of a trend, by their [`Self::suffix`].
+    async fn read_trend(
+        &self,
+        store: &dyn Store,
+        peers: Option<&Peers>,
+        namespace: Uuid,
+        work_type: &WorkType,
+    ) -> Result<BTreeMap<String, Bytes>, StoreError> {
+        let prefix = of_trend(namespace, work_type);
+        let mut entries = BTreeMap::from_iter(store.meta_scan(&prefix).await?);
+        let asked = AskHours { namespace: namespace.into(), trend_prefix: prefix.clone() };
+        entries.extend(self.in_memory(peers, &asked).await);
+        let by_suffix =
+            |(key, bytes): (String, _)| Some((key.strip_prefix(&prefix)?.into(), bytes));
+        Ok(entries.into_iter().filter_map(by_suffix).collect())
+    }
+
+    /// The entries that the processes have in memory. They are newer than the stored ones with the same keys.
+    async fn in_memory(&self, peers: Option<&Peers>, asked: &AskHours) -> Vec<(String, Bytes)> {
+        let mut entries = Vec::from_iter(self.answer(asked).entries);
         if let Some(peers) = peers {
             entries
-                .extend(peers.ask_reachable(&asked).await.into_iter().flat_map(|it| it.1.entries));
+                .extend(peers.ask_reachable(asked).await.into_iter().flat_map(|it| it.1.entries));
         }
-        Ok(entries.values().filter_map(|bytes| Hour::from_bytes(bytes)).collect())
+        entries
     }
 
     pub fn answer(&self, asked: &AskHours) -> Hours {
         let (id, namespaces) = (id_of(&asked.namespace), lock(&self.namespaces));
-        let hours =
-            namespaces.get(&id).into_iter().flat_map(|it| it.before.iter().chain([&it.hour]));
-        Hours { entries: hours.map(|it| (self.key(id, it.number), it.to_bytes().into())).collect() }
+        let hours = namespaces.get(&id).into_iter().flat_map(Recent::hours);
+        let entries = match asked.trend_prefix.as_str() {
+            "" => hours.map(|hour| self.entry(id, hour)).collect(),
+            prefix => hours.flat_map(|hour| self.trend_entries(id, hour, prefix)).collect(),
+        };
+        Hours { entries }
     }
 
     pub(crate) async fn remove_namespace(
@@ -248,9 +303,27 @@ impl Statistics {
         store.meta_put(entries.into_iter().map(|(key, _)| (key, None)).collect()).await
     }
 
-    fn key(&self, namespace: Uuid, hour: i64) -> String {
-        let day = of_day(namespace, hour.div_euclid(24));
-        format!("{day}{}/{}", hour.rem_euclid(24), self.process.simple())
+    fn entry(&self, namespace: Uuid, hour: &Hour) -> (String, Bytes) {
+        (of_namespace(namespace) + &self.suffix(hour), hour.to_bytes().into())
+    }
+
+    /// The entries for the trends of an hour whose keys have a prefix.
+    fn trend_entries(
+        &self,
+        namespace: Uuid,
+        hour: &Hour,
+        prefix: &str,
+    ) -> impl Iterator<Item = (String, Bytes)> {
+        let suffix = self.suffix(hour);
+        hour.trends.iter().filter_map(move |(work_type, trend)| {
+            let key = of_trend(namespace, work_type) + &suffix;
+            key.starts_with(prefix).then(|| (key, trend.to_bytes().into()))
+        })
+    }
+
+    /// The end of each key: the day, the hour and the process.
+    fn suffix(&self, Hour { number, .. }: &Hour) -> String {
+        format!("{}/{}/{}", number.div_euclid(24), number.rem_euclid(24), self.process.simple())
     }
 }
 
@@ -262,6 +335,10 @@ fn of_day(namespace: Uuid, day: i64) -> String {
     format!("{}{day}/", of_namespace(namespace))
 }
 
+fn of_trend(namespace: Uuid, work_type: &WorkType) -> String {
+    format!("{}trend/{}/", of_namespace(namespace), work_type.key())
+}
+
 fn day_of(key: &str) -> Option<i64> {
-    key.split('/').nth(2)?.parse().ok()
+    key.rsplit('/').nth(2)?.parse().ok()
 }

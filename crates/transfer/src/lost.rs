@@ -19,7 +19,7 @@ use store::{AuditEntry, ExecutionKey, PostgresAddress};
 use uuid::Uuid;
 
 /// The prefixes of the registry's keys, and what people call such an entry. The server makes all others again by itself.
-const ENTRIES: [(&str, &str); 12] = [
+const ENTRIES: [(&str, &str); 13] = [
     ("account/key:", "API key"),
     ("account/", "account"),
     (SESSION, "session"),
@@ -31,6 +31,7 @@ const ENTRIES: [(&str, &str); 12] = [
     (ENDPOINT, "Nexus endpoint"),
     ("task-queue/", "task queue"),
     ("saved-view/", "saved view"),
+    ("expected-error/", "expected error"),
     ("deployment/", "worker deployment"),
 ];
 const ENDPOINT: &str = "nexus-endpoint/";

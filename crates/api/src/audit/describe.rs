@@ -8,6 +8,8 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use access::{ALL, normal_name};
+use engine::explain::expected;
+use engine::explain::work_type::WorkType;
 use engine::values::limits::Limits;
 use engine::values::time::duration;
 use engine::workflows::batch;
@@ -179,6 +181,8 @@ describers! { |r, to, frontend|
 
     api::UpdateTaskQueueConfigRequest => task_queue(&mut to.detail, r);
     own::SaveViewRequest => to.of("SavedView", name!(r.view)).text("query", r.view.as_ref().map_or("", |view| &view.query));
+    own::SetExpectedErrorRequest => to.of("ExpectedError", &expected_id(r)).text("of", &expected_name(r)).text("error", r.key.as_ref().map_or("", |key| &key.error)).text("note", &r.note);
+    own::DeleteExpectedErrorRequest => to.of("ExpectedError", &r.id);
     own::DeleteSavedViewRequest => to.of("SavedView", &r.name);
 
     api::RegisterNamespaceRequest => archival(span(to.within(&r.namespace), "retention", &r.workflow_execution_retention_period)
@@ -519,4 +523,14 @@ fn span_text(span: &proto::Duration) -> String {
         }
         _ => format!("{}s", span.as_secs_f64()),
     }
+}
+
+fn expected_id(request: &own::SetExpectedErrorRequest) -> String {
+    let entry = request.key.as_ref().and_then(|key| expected::entry(key, "").ok());
+    entry.unwrap_or_default().id
+}
+
+fn expected_name(request: &own::SetExpectedErrorRequest) -> String {
+    let wire = request.key.as_ref().and_then(|key| key.work_type.as_ref());
+    WorkType::from_proto(wire).map(|it| it.name.into()).unwrap_or_default()
 }

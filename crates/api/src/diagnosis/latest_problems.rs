@@ -38,19 +38,21 @@ struct Latest {
 
 type Turn = Arc<tokio::sync::Mutex<Option<Latest>>>;
 
-/// By the namespace's id.
+/// The id of a namespace, and the revision of the expected errors: a mark must take effect at once.
+type Key = (Uuid, u64);
+
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LatestProblems(Arc<Mutex<HashMap<Uuid, Turn>>>);
+pub(crate) struct LatestProblems(Arc<Mutex<HashMap<Key, Turn>>>);
 
 impl LatestProblems {
     /// The latest answer, or a new one. Callers who come at the same time share it.
     pub(crate) async fn get(
         &self,
-        namespace: Uuid,
+        key: Key,
         accept_old: bool,
         find: impl Future<Output = Result<ListProblemsResponse, WireError>> + Send + 'static,
     ) -> Result<ListProblemsResponse, WireError> {
-        let turn = self.turn(namespace);
+        let turn = self.turn(key);
         let mut latest = Arc::clone(&turn).lock_owned().await;
         let now = Instant::now();
         match &mut *latest {
@@ -88,15 +90,15 @@ impl LatestProblems {
         found.await.map_err(WireError::internal)?
     }
 
-    fn turn(&self, namespace: Uuid) -> Turn {
+    fn turn(&self, key: Key) -> Turn {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // Nobody asks about a deleted namespace again.
+        // Nobody asks about a deleted namespace or an old revision again.
         let is_used = |turn: &Turn| match turn.try_lock() {
             Ok(latest) => latest.as_ref().is_some_and(|it| it.old_until.elapsed() < USED_FOR),
             Err(_) => true,
         };
-        all.retain(|id, turn| *id == namespace || is_used(turn));
-        Arc::clone(all.entry(namespace).or_default())
+        all.retain(|other, turn| *other == key || is_used(turn));
+        Arc::clone(all.entry(key).or_default())
     }
 }
 
@@ -131,17 +133,18 @@ mod tests {
                 Ok(ListProblemsResponse { stuck_count, ..ListProblemsResponse::default() })
             }
         };
-        let one = Uuid::from_u128(1);
+        let one = (Uuid::from_u128(1), 0);
         let (first, second) =
             tokio::join!(latest.get(one, false, find()), latest.get(one, false, find()));
         assert_eq!((first.unwrap().stuck_count, second.unwrap().stuck_count), (1, 1));
-        let other = latest.get(Uuid::from_u128(2), false, find()).await;
+        let other = latest.get((Uuid::from_u128(2), 0), false, find()).await;
         assert_eq!(other.unwrap().stuck_count, 2, "each namespace has its own");
     }
 
     #[tokio::test]
     async fn only_callers_that_accept_it_get_an_old_answer() {
-        let (latest, namespace, now) = (LatestProblems::default(), Uuid::nil(), Instant::now());
+        let (latest, namespace, now) =
+            (LatestProblems::default(), (Uuid::nil(), 0), Instant::now());
         let answer = |stuck_count| ListProblemsResponse { stuck_count, ..Default::default() };
         let (fresh_until, old_until) = (now - USED_FOR, now + OLD_MAX);
         *latest.turn(namespace).lock().await =
@@ -156,7 +159,8 @@ mod tests {
     async fn a_caller_waits_only_for_a_quick_renewal() {
         let answer = |stuck_count| ListProblemsResponse { stuck_count, ..Default::default() };
         for (takes, expected) in [(RENEWAL_WAIT / 2, 2), (RENEWAL_WAIT * 2, 1)] {
-            let (latest, namespace, now) = (LatestProblems::default(), Uuid::nil(), Instant::now());
+            let (latest, namespace, now) =
+                (LatestProblems::default(), (Uuid::nil(), 0), Instant::now());
             *latest.turn(namespace).lock().await = Some(Latest {
                 answer: answer(1),
                 fresh_until: now,
@@ -174,7 +178,7 @@ mod tests {
     #[tokio::test]
     async fn a_renewal_that_panics_does_not_keep_the_old_answer() {
         let latest = LatestProblems::default();
-        let namespace = Uuid::from_u128(1);
+        let namespace = (Uuid::from_u128(1), 0);
         let old = ListProblemsResponse::default();
         *latest.turn(namespace).lock().await = Some(Latest {
             answer: old,

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use engine::Namespace;
 use engine::execution::{Kind, job_queue};
 use engine::explain::problem::Group;
-use engine::explain::{ExplainContext, problem};
+use engine::explain::work_type::{Category, WorkType};
+use engine::explain::{ExplainContext, expected, problem};
 use engine::search::search_attributes::{CRON, PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR};
 use engine::values::spelling::camel;
 use engine::values::time::Timestamp;
@@ -130,6 +131,13 @@ pub fn unserved_problems<'a>(
         problems.sort_by_key(|problem| std::cmp::Reverse(problem.count));
         (problems, i64::try_from(counted.workflows).unwrap_or(i64::MAX))
     })
+}
+
+fn work_type_of(kind: ProblemKind, group: &Group) -> WorkType {
+    match kind {
+        ProblemKind::FailedFunctions => Category::Function.named(&group.workflow_type),
+        _ => Category::WorkflowType.named(&group.workflow_type),
+    }
 }
 
 fn attribute(name: &str) -> Column {
@@ -340,11 +348,12 @@ impl Diagnosis<'_> {
         kind: ProblemKind,
     ) -> Result<Problems, WireError> {
         let recent = Filter::And(vec![ended.clone(), closed_recently(status, now)]);
-        let (groups, mut problems) = match kind {
+        let (mut groups, mut problems) = match kind {
             // These runs have one problem and no activity, and each attribute costs a lookup for each run.
             ProblemKind::FailedFunctions => self.groups_by(recent, &[Column::WorkflowType]).await?,
             _ => self.groups(recent).await?,
         };
+        groups.retain(|it| !self.is_expected(kind, &it.group));
         for (index, counted) in groups.iter().enumerate() {
             if index == EXAMINED_MAX || problems.listed.len() > max {
                 problems.is_complete = false;
@@ -355,13 +364,20 @@ impl Diagnosis<'_> {
             let Some(first) = first.filter(|(_, at)| *at >= now.before(RECENT_FOR)) else {
                 continue;
             };
-            if kind != ProblemKind::FailedFunctions {
-                problems.push(group, problem::new_failure(group, first));
-            } else if !self.are_replayed(&filter).await? {
-                problems.push(group, problem::new_function_failure(group, first));
-            }
+            let problem = match kind {
+                ProblemKind::FailedFunctions if self.are_replayed(&filter).await? => continue,
+                ProblemKind::FailedFunctions => problem::new_function_failure(group, first),
+                _ => problem::new_failure(group, first),
+            };
+            let error_key = expected::key_of(&work_type_of(kind, group), &group.error);
+            problems.push(group, Problem { error_key, ..problem });
         }
         Ok(problems)
+    }
+
+    fn is_expected(self, kind: ProblemKind, group: &Group) -> bool {
+        let all = &self.frontend.node.expected_errors;
+        all.of(self.namespace.id, &work_type_of(kind, group)).contains(&group.error)
     }
 
     /// Workflows with the same error, in the order of [`take_turns`]. If the store refuses this many groups, the workflows with the

@@ -25,7 +25,7 @@ const SCHEDULES_MAX: usize = 50;
 pub(crate) async fn handle(
     Call { frontend, request, namespace, .. }: Call<ListProblemsRequest>,
 ) -> Result<ListProblemsResponse, WireError> {
-    let id = namespace.id;
+    let key = (namespace.id, frontend.node.expected_errors.revision());
     let latest = frontend.latest_problems.clone();
     let answer = async move {
         // All readers of the namespace share the answer, so it must have only what a caller without roles may know of others.
@@ -36,7 +36,7 @@ pub(crate) async fn handle(
             Diagnosis { frontend: &frontend, namespace: &namespace, metadata: &metadata, inquiry };
         diagnosis.problems().await
     };
-    latest.get(id, request.accept_old, answer).await
+    latest.get(key, request.accept_old, answer).await
 }
 
 impl Diagnosis<'_> {

@@ -2,6 +2,7 @@
 //!
 //! May use `diagnosis`.
 
+pub(crate) mod expected_errors;
 pub(crate) mod explain_execution;
 pub(crate) mod list_problems;
 pub(crate) mod summarize_workflows;

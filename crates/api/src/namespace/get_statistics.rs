@@ -9,7 +9,7 @@ use proto::steadfast::api::v1::{GetStatisticsRequest, GetStatisticsResponse};
 use crate::{Call, WireError};
 
 /// What a request without a start time is about.
-const PERIOD: Duration = Duration::from_secs(3 * 3600);
+pub(super) const PERIOD: Duration = Duration::from_secs(3 * 3600);
 
 pub(crate) async fn handle(
     Call { frontend, request, namespace, .. }: Call<GetStatisticsRequest>,

@@ -11,7 +11,7 @@
 //!   `runaway` adds what grows or repeats without an end, and `contents` what fills a history. `awaited_job`: the jobs that a workflow waits for.
 //!   `warnings` adds what the small SDK reports.
 //! - `standalone`, `recurring`, `job`, `function_run`: the same for the other kinds.
-//! - [`problem`]: problems that several executions share.
+//! - [`problem`]: problems that several executions share. [`expected`]: errors that are no problem. [`statistics`]: the counts for charts.
 //! - `words`: sentences in parts.
 //!
 //! May use all other layers.
@@ -24,6 +24,7 @@ mod contents;
 mod context;
 mod elsewhere;
 mod ended;
+pub mod expected;
 pub mod function;
 mod function_run;
 pub mod job;
@@ -42,6 +43,7 @@ mod waiting;
 mod warnings;
 mod whole;
 mod words;
+pub mod work_type;
 mod workflow;
 
 use jiff::tz::TimeZone;

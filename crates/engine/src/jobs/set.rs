@@ -21,7 +21,7 @@ use super::session::needs_receipt;
 use super::transaction::{Decided, OpenQueue, Stop, Times, Transaction, at_latest, later};
 use super::waits::{Awaited, Task, Waits};
 use super::wake_ups::WakeUps;
-use crate::machine::{AddressedMessage, JobRequest, Observation, StartOutcome};
+use crate::machine::{AddressedMessage, JobRequest, StartOutcome};
 use crate::owned_rows::driver::{Driver, Receipt};
 use crate::owned_rows::rules::Rules;
 use crate::owned_rows::{Advanced, Ticket};
@@ -63,8 +63,6 @@ struct Round<'r> {
     is_gone: &'r dyn Fn(Ticket) -> bool,
     /// The new events by the name of their queue, with its number and the id of the last event.
     events: BTreeMap<String, (Keys, EventId, EventBatch)>,
-    /// How many jobs have completed, and how many have failed for good.
-    ended: (u64, u64),
     advanced: Advanced<Vec<Outcome>>,
 }
 
@@ -147,13 +145,8 @@ impl State {
     ) -> Advanced<Vec<Outcome>> {
         self.driver.rows.set_durable(commits.0);
         self.driver.rows.uses = 0;
-        let mut round = Round {
-            now,
-            is_gone,
-            events: BTreeMap::new(),
-            ended: (0, 0),
-            advanced: Advanced::default(),
-        };
+        let mut round =
+            Round { now, is_gone, events: BTreeMap::new(), advanced: Advanced::default() };
         let mut first_has_moved = false;
         self.remove_answered(&mut round);
         loop {
@@ -168,11 +161,6 @@ impl State {
             self.write_events(&mut round);
         }
         round.advanced.messages = self.driver.messages(round.now.time, addressed);
-        if round.ended != (0, 0) {
-            let [completed, failed] =
-                [round.ended.0, round.ended.1].map(|count| count.try_into().unwrap_or(u32::MAX));
-            round.advanced.observations.push(Observation::JobsEnded { completed, failed });
-        }
         // An operation may need several reads. The first task keeps what it has read, so that one always gets on.
         if first_has_moved
             || self.tasks.front().is_none_or(|task| task.needs_reads == 0)
@@ -468,9 +456,8 @@ impl State {
     }
 
     fn changed(&mut self, queue: OpenQueue, round: &mut Round<'_>) {
-        let OpenQueue { name, head, events, is_removed, ended_before, .. } = queue;
-        round.ended.0 += head.completed_total - ended_before.0;
-        round.ended.1 += head.failed_total - ended_before.1;
+        let OpenQueue { name, head, events, is_removed, observations, .. } = queue;
+        round.advanced.observations.extend(observations);
         if is_removed {
             round.events.remove(&name);
             self.wake_ups.forget(&name);

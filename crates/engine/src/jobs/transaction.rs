@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::{Index, IndexMut, Range};
+use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
@@ -10,6 +11,7 @@ use proto::steadfast::jobs::v1::{Batch, Event, JobState, Operation};
 use super::keys;
 use super::keys::Keys;
 use super::refusal::Refusal;
+use crate::machine::Observation;
 use crate::owned_rows::cache::{Missing, Rows};
 use crate::values::downtime::Downtime;
 use crate::values::formats::queue_set::{EventId, QueueHead, SetHead};
@@ -55,8 +57,7 @@ pub(super) struct OpenQueue {
     /// The new events, encoded.
     pub(super) events: Vec<Bytes>,
     pub(super) is_removed: bool,
-    /// How many jobs had ever completed and failed before.
-    pub(super) ended_before: (u64, u64),
+    pub(super) observations: Vec<Observation>,
 }
 
 /// The times of a transaction, in milliseconds since the epoch.
@@ -188,10 +189,16 @@ impl<'t> Transaction<'t> {
         ))
     }
 
+    pub(super) fn observe_end(&mut self, queue: Queue, has_failed: bool, took: Option<Duration>) {
+        let open = &mut self.queues[queue.0];
+        let queue = open.name.as_str().into();
+        open.observations.push(Observation::JobEnded { queue, has_failed, took });
+    }
+
     fn open(&mut self, name: &str, head: QueueHead, stored: Bytes) -> Queue {
         self.queues.push(OpenQueue {
             name: name.to_owned(),
-            ended_before: (head.completed_total, head.failed_total),
+            observations: Vec::new(),
             head,
             stored,
             events: Vec::new(),

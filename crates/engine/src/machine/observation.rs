@@ -39,14 +39,18 @@ pub enum Observation {
     },
     /// This many times of a schedule had this result.
     Schedule(ActionResult, u64),
-    /// This many jobs have completed, and this many have failed for good.
-    JobsEnded {
-        completed: u32,
-        failed: u32,
+    /// A job has completed, or failed for good.
+    JobEnded {
+        queue: SmolStr,
+        has_failed: bool,
+        /// How long its last attempt took. `None` if no worker has taken it.
+        took: Option<Duration>,
     },
     /// The run of a function has completed or failed.
     FunctionRunEnded {
+        function_id: SmolStr,
         has_failed: bool,
+        took: Duration,
     },
     StreamCreated,
     /// A stream has got messages with this much data.

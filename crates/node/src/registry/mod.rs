@@ -11,6 +11,7 @@
 //! May use `peers` and the store.
 
 pub(crate) mod catalogs;
+pub mod expected_errors;
 pub mod namespaces;
 pub(crate) mod routes;
 pub mod saved_views;

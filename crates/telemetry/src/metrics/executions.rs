@@ -151,7 +151,7 @@ impl Executions {
                 self.stream_bytes += bytes;
             }
             // The metrics of jobs and functions come from the store.
-            Observation::JobsEnded { .. } | Observation::FunctionRunEnded { .. } => {}
+            Observation::JobEnded { .. } | Observation::FunctionRunEnded { .. } => {}
         }
     }
 

@@ -2,6 +2,7 @@
 
 use engine::explain::ExplainContext;
 use engine::explain::job::{FAILURES_COUNT_FOR, JobQueue, Suspicion, Workers};
+use engine::explain::work_type::Category;
 use engine::jobs::api::operation::Kind;
 use engine::jobs::api::{
     Batch, Counts, Job, JobState, ListErrors, ListGroups, ListSchedulers, Nothing, Operation,
@@ -84,6 +85,8 @@ impl Diagnosis<'_> {
             let after = Some(server.now.before(FAILURES_COUNT_FOR).0 / 1_000_000);
             let list = ListErrors { after, limit: effort.errors.try_into().unwrap_or(u32::MAX) };
             queue.errors = read!(self, name, Kind::Errors(list) => Errors);
+            let work_type = Category::JobQueue.named(name);
+            queue.expected = self.frontend.node.expected_errors.of(self.namespace.id, &work_type);
         }
         if signs.schedulers {
             let list = ListSchedulers {

@@ -13,6 +13,7 @@ use crate::machine::{Effect, ExecutionState as _, Observation};
 use crate::values::formats::function_run::Closed;
 use crate::values::formats::functions::request::Kind as Request;
 use crate::values::formats::functions::{Answer, Event, Resume};
+use crate::values::time::Timestamp;
 
 /// In the event of an end, a larger list of events or a larger result is left out.
 const PART_MAX: usize = 512 << 10;
@@ -50,7 +51,9 @@ pub(super) fn close(step: &mut Step<'_>, status: Status, output: Bytes) {
     }));
     if status != Status::Canceled {
         step.effect(Effect::Observe(Observation::FunctionRunEnded {
+            function_id: step.state.start().function_id.as_str().into(),
             has_failed: status == Status::Failed,
+            took: step.time().since(Timestamp(step.state.stored.created.time)),
         }));
     }
     step.change(Request::Closed(false));

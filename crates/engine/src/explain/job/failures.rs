@@ -8,7 +8,9 @@ use proto::steadfast::jobs::v1::ErrorGroup;
 use super::{JobQueue, Trouble, action_on, jobs, key, verb};
 use crate::explain::Finding;
 use crate::explain::context::ExplainContext;
+use crate::explain::expected::key_of;
 use crate::explain::words::{Target, Words, job_queue_link, say};
+use crate::explain::work_type::Category;
 use crate::jobs::REMOVED_FAILURES_FOR;
 use crate::machine::STUCK_AFTER;
 use crate::values::time::Timestamp;
@@ -65,6 +67,35 @@ fn of_form(finding: Finding, group: &ErrorGroup) -> Trouble {
     trouble
 }
 
+/// As [`of_form`], for jobs that have failed for good.
+fn of_final_form(queue: &JobQueue, finding: Finding, group: &ErrorGroup) -> Trouble {
+    let mut trouble = of_form(finding, group);
+    trouble.row.error_key = key_of(&Category::JobQueue.named(queue.name()), &group.form);
+    trouble
+}
+
+/// The jobs of recurring work have their own rule, by which a later success ends the problem.
+fn is_reported(queue: &JobQueue, group: &ErrorGroup) -> bool {
+    !group.is_recurring() && !queue.expected.contains(&group.form)
+}
+
+/// If expected errors fill the sample, the server must not imply that no other job has failed.
+pub(super) fn unchecked(queue: &JobQueue) -> Option<Trouble> {
+    let groups = &queue.errors.failed;
+    let has_expected = groups.iter().any(|group| queue.expected.contains(&group.form));
+    let has_others = groups.iter().any(|group| is_reported(queue, group));
+    if !queue.errors.has_more_failed || !has_expected || has_others {
+        return None;
+    }
+    let count = groups.iter().map(|group| group.count).sum();
+    let sentence = say(&format!("The latest {} that failed in ", jobs(count)))
+        .words(job_queue_link(queue.name()))
+        .text(" have no unexpected error. Older failures were not checked.");
+    let finding = Finding::new(Condition::Waiting, Reason::JobsFailed, sentence);
+    let advice = say("Remove the jobs with expected errors to have the older ones checked.");
+    Some(Trouble::of(finding.todo(advice), count))
+}
+
 fn retry_all(queue: &JobQueue, finding: Finding, count: u64, form: &str) -> Finding {
     let retry = Action {
         name: form.to_owned(),
@@ -75,7 +106,7 @@ fn retry_all(queue: &JobQueue, finding: Finding, count: u64, form: &str) -> Find
     finding.can(say("Fix the cause.").strong().text(then), retry)
 }
 
-/// The failed jobs that the queue keeps. Those of recurring work have their own rule, by which a later success ends the problem.
+/// The failed jobs that the queue keeps.
 pub(super) fn failed(queue: &JobQueue) -> Vec<Trouble> {
     let (groups, has_more) = (&queue.errors.failed, queue.errors.has_more_failed);
     let kept = queue.described.counts.unwrap_or_default().failed;
@@ -97,9 +128,9 @@ pub(super) fn failed(queue: &JobQueue) -> Vec<Trouble> {
     let one = |group: &ErrorGroup| {
         let finding =
             finding(group.count, &group.form, with_error(group)).know(Level::Info, cut.clone());
-        of_form(finding.know(Level::Info, times(group)), group).of_job(&group.job_id)
+        of_final_form(queue, finding.know(Level::Info, times(group)), group).of_job(&group.job_id)
     };
-    let groups = Vec::from_iter(groups.iter().filter(|group| !group.is_recurring()));
+    let groups = Vec::from_iter(groups.iter().filter(|group| is_reported(queue, group)));
     let (shown, rest) = groups.split_at(groups.len().min(FORMS_MAX));
     let others = rest.first().map(|first| {
         let count = rest.iter().map(|group| group.count).sum();
@@ -127,12 +158,12 @@ pub(super) fn removed(queue: &JobQueue, context: &ExplainContext) -> Vec<Trouble
             .code("removeOnFail");
         let finding = Finding::new(Condition::Failed, Reason::JobsFailed, sentence)
             .know(Level::Info, times(group));
-        of_form(finding.todo(keep.text(" a count or an age.")), group)
+        of_final_form(queue, finding.todo(keep.text(" a count or an age.")), group)
     };
     let is_recent = |group: &&ErrorGroup| {
         context.now.since(Timestamp::from_millis(group.last_at)) < REMOVED_FAILURES_FOR
     };
-    let groups = queue.errors.removed.iter().filter(|group| !group.is_recurring());
+    let groups = queue.errors.removed.iter().filter(|group| is_reported(queue, group));
     groups.filter(is_recent).take(FORMS_MAX).map(one).collect()
 }
 

@@ -19,6 +19,7 @@ use text::{counted, number};
 pub use self::flows::{Chain, Member};
 pub use self::of_job::of_job;
 pub use self::of_queue::{Suspicion, of_queue, problems, suspicion};
+use super::expected::Expected;
 use super::words::{Target, Words, job_queue_link, say};
 use super::{Finding, action};
 use crate::values::time::Timestamp;
@@ -41,6 +42,7 @@ pub struct JobQueue {
     pub groups: Groups,
     /// Those of [`FAILURES_COUNT_FOR`].
     pub errors: Errors,
+    pub expected: Expected,
     /// The first of its schedulers, with their outlooks.
     pub schedulers: Vec<Scheduler>,
     /// Its oldest parents, each with what it waits for.

@@ -76,6 +76,7 @@ fn troubles(queue: &JobQueue, context: &ExplainContext) -> Vec<Trouble> {
     all.extend(limit.into_iter().chain(all_groups));
     all.extend(failures::failed(queue).into_iter().chain(failures::removed(queue, context)));
     all.extend(turn.into_iter().chain(some_groups));
+    all.extend(failures::unchecked(queue));
     all.sort_by_key(|trouble| urgency(&trouble.finding, free));
     all
 }

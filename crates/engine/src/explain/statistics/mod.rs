@@ -5,6 +5,7 @@
 
 mod histogram;
 mod shown;
+pub mod trend;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,6 +16,8 @@ use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
 
 pub use self::histogram::Histogram;
 pub use self::shown::{Running, shown};
+use self::trend::Trends;
+use super::work_type::Category;
 use crate::values::formats::statistics::{StoredHour, StoredPoint, StoredType};
 use crate::values::time::Timestamp;
 
@@ -34,6 +37,8 @@ pub struct Hour {
     pub number: i64,
     points: Vec<Point>,
     types: BTreeMap<Arc<str>, TypeCounts>,
+    /// These are stored apart from the rest, and are empty after [`Hour::from_bytes`].
+    pub trends: Trends,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -63,9 +68,14 @@ pub fn number_of(span: Duration, at: Timestamp) -> i64 {
     at.0.div_euclid(i64::try_from(span.as_nanos()).unwrap_or(i64::MAX))
 }
 
+/// When the point with this number begins.
+fn start_of(number: i64) -> Timestamp {
+    Timestamp(0).after(POINT.saturating_mul(u32::try_from(number).unwrap_or(0)))
+}
+
 impl Hour {
     pub fn new(number: i64) -> Self {
-        Self { number, points: Vec::new(), types: BTreeMap::new() }
+        Self { number, points: Vec::new(), types: BTreeMap::new(), trends: Trends::default() }
     }
 
     /// A workflow has started.
@@ -83,6 +93,9 @@ impl Hour {
         let point = self.point(now);
         point.completed += u32::from(status == Status::Completed);
         point.failed += u32::from(has_failed);
+        if has_failed || status == Status::Completed {
+            self.trends.add(Category::WorkflowType.named(kind), has_failed, Some(took), now);
+        }
         let count = |of_type: &mut TypeCounts| {
             of_type.closed += 1;
             of_type.failed += u32::from(has_failed);
@@ -96,16 +109,30 @@ impl Hour {
         }
     }
 
-    pub fn jobs_ended(&mut self, completed: u32, failed: u32, now: Timestamp) {
+    pub fn job_ended(
+        &mut self,
+        queue: &str,
+        has_failed: bool,
+        took: Option<Duration>,
+        now: Timestamp,
+    ) {
         let point = self.point(now);
-        point.jobs_completed = point.jobs_completed.saturating_add(completed);
-        point.jobs_failed = point.jobs_failed.saturating_add(failed);
+        point.jobs_completed += u32::from(!has_failed);
+        point.jobs_failed += u32::from(has_failed);
+        self.trends.add(Category::JobQueue.named(queue), has_failed, took, now);
     }
 
-    pub fn function_run_ended(&mut self, has_failed: bool, now: Timestamp) {
+    pub fn function_run_ended(
+        &mut self,
+        function_id: &str,
+        has_failed: bool,
+        took: Duration,
+        now: Timestamp,
+    ) {
         let point = self.point(now);
         point.function_runs_completed += u32::from(!has_failed);
         point.function_runs_failed += u32::from(has_failed);
+        self.trends.add(Category::Function.named(function_id), has_failed, Some(took), now);
     }
 
     /// A task went to a worker after it had waited for this time.
@@ -173,7 +200,12 @@ impl Hour {
             let counts = TypeCounts { closed: stored.closed, failed: stored.failed, durations };
             (stored.name.into(), counts)
         });
-        Some(Self { number, points: points.collect(), types: types.collect() })
+        Some(Self {
+            number,
+            points: points.collect(),
+            types: types.collect(),
+            trends: Trends::default(),
+        })
     }
 }
 

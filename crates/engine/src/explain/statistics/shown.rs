@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use proto::steadfast::api::v1::{GetStatisticsResponse, StatisticsPoint, WorkflowTypeStatistics};
 
-use super::{Hour, POINT, Point, TypeCounts, number_of};
+use super::{Hour, POINT, Point, TypeCounts, number_of, start_of};
 use crate::values::time::{Timestamp, wire};
 
 /// The statistics of workflow types are about this last period.
@@ -76,9 +76,8 @@ impl Point {
     }
 
     fn shown(&self, number: i64) -> StatisticsPoint {
-        let since_epoch = POINT.saturating_mul(u32::try_from(number).unwrap_or(0));
         StatisticsPoint {
-            start_time: Some(Timestamp(0).after(since_epoch).to_proto()),
+            start_time: Some(start_of(number).to_proto()),
             started_count: self.started.into(),
             completed_count: self.completed.into(),
             failed_count: self.failed.into(),
@@ -133,8 +132,8 @@ mod tests {
         hour.task_left(Duration::from_millis(10), at);
         hour.closed(status, "T", Duration::from_secs(1), at);
         hour.stuck(3);
-        hour.jobs_ended(5, 1, at);
-        hour.function_run_ended(status == Status::Failed, at);
+        (0..6).for_each(|number| hour.job_ended("q", number == 0, None, at));
+        hour.function_run_ended("f", status == Status::Failed, Duration::ZERO, at);
         Hour::from_bytes(&hour.to_bytes()).unwrap()
     }
 

@@ -258,6 +258,8 @@ impl Transaction<'_> {
             let count = Some(job.attempts_made.into());
             self.emit(queue, &Event { count, ..job_event("retries-exhausted", &job.id) });
         }
+        let took = job.started_at.map(|start| Duration::from_millis(until(time, start)));
+        self.observe_end(queue, !is_completed, took);
         self.count_end(queue, &end)
     }
 

@@ -1,0 +1,106 @@
+//! Errors that people have marked as normal business. Work that has failed with one is not reported as a problem.
+//!
+//! Work that is stuck on such an error is still reported, because it does not end by itself.
+
+use proto::steadfast::api::v1::{ErrorKey, ExpectedError};
+
+use super::work_type::{WorkType, digest};
+use crate::values::rejection::Rejection;
+
+/// How many a namespace may have.
+const COUNT_MAX: usize = 500;
+const BYTES_MAX: usize = 8 << 10;
+
+/// The expected errors of one [`WorkType`].
+#[derive(Clone, Debug, Default)]
+pub struct Expected {
+    forms: Vec<String>,
+}
+
+impl Expected {
+    pub fn new<'e>(errors: impl Iterator<Item = &'e ExpectedError>) -> Self {
+        let keys = errors.filter_map(|it| it.key.as_ref());
+        // Callers may give an error with its ids in place of its form.
+        let forms = keys.flat_map(|key| [key.error.clone(), text::fingerprint(&key.error)]);
+        Self { forms: forms.collect() }
+    }
+
+    pub fn contains(&self, form: &str) -> bool {
+        self.forms.contains(&one_line(form))
+    }
+}
+
+/// What marks the failures with this form as expected. Failures without a message can have any cause, so they have no key.
+pub fn key_of(work_type: &WorkType, form: &str) -> Option<ErrorKey> {
+    let error = one_line(form);
+    (!error.is_empty()).then(|| ErrorKey { work_type: Some(work_type.to_proto()), error })
+}
+
+/// The entry for a key. Its id begins with [`WorkType::key`], and is the same for the same error.
+///
+/// # Errors
+/// A part of the key is missing, or a text is too long.
+pub fn entry(key: &ErrorKey, note: &str) -> Result<ExpectedError, Rejection> {
+    let work_type = WorkType::from_proto(key.work_type.as_ref())?;
+    for (field, text) in [("name", &*work_type.name), ("error", &key.error), ("note", note)] {
+        if text.len() > BYTES_MAX {
+            return Err(Rejection::invalid(format!(
+                "The {field} has more than {BYTES_MAX} bytes."
+            )));
+        }
+    }
+    let key = key_of(&work_type, &key.error)
+        .ok_or_else(|| Rejection::invalid("An expected error needs the text of the error."))?;
+    Ok(ExpectedError {
+        id: format!("{}-{}", work_type.key(), digest(&key.error)),
+        key: Some(key),
+        note: note.trim().to_owned(),
+        ..ExpectedError::default()
+    })
+}
+
+/// # Errors
+/// A namespace with this many other expected errors has no room for one more.
+pub fn check_count(others: usize) -> Result<(), Rejection> {
+    if others >= COUNT_MAX {
+        let text = format!("This namespace has {COUNT_MAX} expected errors, which is the limit.");
+        return Err(Rejection::FailedPrecondition(text));
+    }
+    Ok(())
+}
+
+/// Forms in a browser change line breaks and control characters.
+fn one_line(error: &str) -> String {
+    let words = error.split(|it: char| it.is_whitespace() || it.is_control());
+    Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::explain::work_type::Category;
+
+    fn marked(error: &str) -> Result<ExpectedError, Rejection> {
+        let work_type = Some(Category::JobQueue.named("pay").to_proto());
+        entry(&ErrorKey { work_type, error: error.to_owned() }, "")
+    }
+
+    #[test]
+    fn only_the_whole_form_is_expected() {
+        for typed in ["card # declined", " card 4242424242\r\ndeclined "] {
+            let expected = Expected::new(marked(typed).iter());
+            assert!(expected.contains("card #\ndeclined"));
+            for other in ["card # declined: gateway down", "declined", ""] {
+                assert!(!expected.contains(other), "{other}");
+            }
+        }
+    }
+
+    #[test]
+    fn entries_have_limits() {
+        assert!(marked(" \n").is_err());
+        assert!(marked(&"x".repeat(BYTES_MAX + 1)).is_err());
+        assert!(check_count(COUNT_MAX - 1).is_ok());
+        assert!(check_count(COUNT_MAX).is_err());
+    }
+}
