@@ -25,6 +25,7 @@ pub(crate) static STYLE: Asset = Asset {
     content_type: "text/css",
     text: concat!(
         include_str!("assets/style.css"),
+        include_str!("assets/data.css"),
         include_str!("assets/jobs.css"),
         include_str!("assets/functions.css"),
         include_str!("assets/streams.css")
@@ -35,6 +36,8 @@ pub(crate) static SCRIPT: Asset = Asset {
     content_type: "text/javascript",
     text: concat!(
         include_str!("assets/script.js"),
+        include_str!("assets/copy.js"),
+        include_str!("assets/json.js"),
         include_str!("assets/streams.js"),
         include_str!("assets/log.js")
     ),

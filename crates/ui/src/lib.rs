@@ -17,9 +17,11 @@
 
 mod assets;
 mod audit_export;
+mod direction;
 mod frame;
 mod headers;
 mod kit;
+mod navigation;
 mod offers;
 mod pages;
 mod routes;

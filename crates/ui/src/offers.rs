@@ -42,7 +42,7 @@ impl Offers<'_> {
             let method = if tag.get("method") == Some("post") { Method::POST } else { Method::GET };
             match tag.name() {
                 "a" if refuses(Method::GET, tag.get("href")) => {
-                    if within == Within::Menu || tag.has_class("btn") {
+                    if within == Within::Menu || tag.has_class("btn") || tag.has_class("action") {
                         tag.take_content(&mut rest);
                     } else {
                         // The sentence or the table still needs the words.

@@ -5,6 +5,7 @@ import { mkdir } from 'node:fs/promises';
 import { after, before } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
+import { checkAccessibility } from './accessibility.js';
 import { PATIENCE_MS, until } from './until.js';
 
 export const UI = process.env.STEADFAST_UI ?? 'http://127.0.0.1:8233';
@@ -63,6 +64,11 @@ export async function text(page, selector = 'main') {
   return page.locator(selector).innerText();
 }
 
+export async function showAllFilters(page) {
+  await page.waitForLoadState();
+  if ((await page.locator('.search details').getAttribute('open')) === null) await page.getByText('More filters').click();
+}
+
 /// Opens the page again until a part of it matches. Pages leave out numbers that take long to count.
 export const reloadUntil = (page, selector, pattern) =>
   until(async () => {
@@ -87,6 +93,7 @@ export async function checkPage(path, name, options = {}, filled = () => {}) {
   );
   assert.deepEqual(unlabelled, [], `${path} has fields without a label`);
   await checkLayout(page, name);
+  await checkAccessibility(page);
   await close();
 }
 

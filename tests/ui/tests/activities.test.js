@@ -80,7 +80,7 @@ test('a failed activity starts again with the same data', async () => {
   assert.ok(await page.locator('form:has(#rows) button').first().isDisabled());
   await row(page, 'exp-failed').locator('button:text("Start again")').click();
   assert.match(await page.innerText('#head'), /Waiting/);
-  assert.match(await page.innerText('main'), /\{"shop":"nord","id":1\}/);
+  assert.match(await page.innerText('main'), /\{\s+"shop": "nord",\s+"id": 1\s+\}/);
   await confirm(page, 'Terminate');
   assert.match(await page.innerText('#head'), /Terminated/);
   assert.equal(await s.activityStatus('exp-failed'), STATUS.terminated);
@@ -92,7 +92,7 @@ test('an activity is paused, unpaused, canceled and deleted', async () => {
   const { page, close } = await open(s.path('activities/act-1'));
   await confirm(page, 'Pause');
   assert.match(await page.innerText('#head'), /Paused/);
-  await confirm(page, 'Unpause');
+  await confirm(page, 'Resume');
   // No worker polls its queue. Just after its start, the server does not know that yet.
   assert.match(await page.innerText('#head'), /Waiting|Stuck/);
   await confirm(page, 'Cancel', 'Cancel activity');
@@ -125,7 +125,7 @@ test('a new activity keeps its data exactly, and errors are at their fields', as
   await page.fill('[name=input]', '{"id": 9007199254740993, "total": 12.00}');
   await page.fill('[name=id]', 'mail/1 ?#%');
   await page.click('text=Start the activity');
-  assert.match(await page.innerText('main'), /\{"id": 9007199254740993, "total": 12\.00\}/);
+  assert.match(await page.innerText('main'), /"id": 9007199254740993,\s+"total": 12\.00\s/);
   const download = await page.locator('figure a[download]').getAttribute('href');
   assert.equal(await (await fetch(UI + download)).text(), '{"id": 9007199254740993, "total": 12.00}');
   // The id is in use now.

@@ -72,7 +72,7 @@ test('all kinds are paused together, and each has a page to which its origin lea
   await page.getByRole('button', { name: 'Pause…' }).click();
   await page.getByRole('button', { name: 'Pause 3 schedules' }).click();
   await page.waitForURL(/\/schedules$/);
-  for (const [origin, name] of [['workflows/inventory', '0 6 1 7 *'], ['functions/shop-cleanup', 'The last runs of its cron'], ['job-queues/mail/schedulers', 'digest']]) {
+  for (const [origin, name] of [['workflows/inventory', '0 6 1 7 *'], ['functions/shop-cleanup', 'Recent cron runs'], ['job-queues/mail/schedulers', 'digest']]) {
     await page.goto(new URL(s.path(origin), page.url()).href);
     await page.getByRole('link', { name }).click();
     await page.getByText('None while it is paused').waitFor();

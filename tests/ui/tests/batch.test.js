@@ -22,7 +22,7 @@ const start = async (request) => {
 test('without any, the page says where they begin', async () => {
   const other = await space('batch-none');
   const { page, close } = await open(other.path('batch-operations'));
-  assert.match(await page.innerText('.none'), /No batch operations yet/);
+  assert.match(await page.innerText('.none'), /No bulk actions yet/);
   await checkPage(other.path('batch-operations'), 'batches-none');
   await close();
   await other.close();

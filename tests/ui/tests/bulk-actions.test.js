@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { after, test } from 'node:test';
-import { checkPage, open, text } from '../src/browser.js';
+import { checkPage, open, text, showAllFilters } from '../src/browser.js';
 import { space } from '../src/space.js';
 import { until } from '../src/until.js';
 
@@ -34,6 +34,7 @@ const click = (page, role, name) => page.getByRole(role, { name, exact: typeof n
 const address = (page) => page.url().replace(/^.*?\/\/[^/]*/, '');
 
 async function find(page, label, typed) {
+  await showAllFilters(page);
   await page.getByRole('search', { name: 'Filter' }).getByLabel(label, { exact: true }).fill(typed);
   await Promise.all([page.waitForEvent('load'), page.getByRole('search', { name: 'Filter' }).getByRole('button', { name: 'Find' }).click()]);
 }
@@ -64,7 +65,7 @@ test("an operator retries yesterday's failed jobs with one error", async () => {
   assert.match(await text(page), /Retry 3 jobs[^]*Done\s+3\s+Failed\s+0\s+Skipped\s+0[^]*the mail server is back[^]*with the error timeout/);
   assert.equal((await call('mail', 'describe')).counts.waiting, 3);
   await checkPage(address(page), 'bulk-action-progress');
-  await click(page, 'link', 'Batches');
+  await click(page, 'link', 'Bulk actions');
   await page.getByRole('link', { name: 'Retry 3 jobs of mail' }).waitFor();
   await close();
 });
@@ -100,16 +101,16 @@ test('an operator replays the runs that have failed with one error', async () =>
   await checkPage(address(page), 'bulk-replay');
   const preview = page.url();
   await page.getByLabel('From the step').fill('charge');
-  await click(page, 'button', 'Replay 2 runs');
+  await click(page, 'button', 'Rerun 2 runs');
   assert.match(await page.getByRole('alert').innerText(), /no step "charge"/);
   await page.getByLabel('From the step').fill('');
-  await click(page, 'button', 'Replay 2 runs');
+  await click(page, 'button', 'Rerun 2 runs');
   await page.waitForURL(/batch-operations/);
   await until(async () => (await count('COMPLETED')) === 2, 'two replays');
   await page.goto(preview);
   await page.getByText('This leaves out 2 runs').waitFor();
-  await page.getByRole('link', { name: 'Leave out none' }).click();
-  await click(page, 'button', 'Replay 2 runs');
+  await page.getByRole('link', { name: 'Include all' }).click();
+  await click(page, 'button', 'Rerun 2 runs');
   await until(async () => (await count('COMPLETED')) === 4, 'two forced replays');
   await close();
 });
@@ -122,10 +123,10 @@ test("an operator changes a job's data, pauses a group and removes a scheduler",
   const { page, close } = await open(`${change}?act=change-data&id=a`);
   assert.equal(await page.getByLabel('Data', { exact: true }).inputValue(), '{"to":"ada"}');
   await page.getByLabel('Data', { exact: true }).fill('{"to": ');
-  await click(page, 'button', 'Change the data');
+  await click(page, 'button', 'Edit data');
   await page.locator('#data-error').waitFor();
   await page.getByLabel('Data', { exact: true }).fill('{"to": "grace"}');
-  await click(page, 'button', 'Change the data');
+  await click(page, 'button', 'Edit data');
   await page.waitForURL(/jobs\/a$/);
   assert.deepEqual((await call('one', 'get', { ids: ['a'] })).jobs[0].data, { to: 'grace' });
 

@@ -141,9 +141,9 @@ test('workflows are paused and unpaused', async () => {
   assert.deepEqual(await page.locator('#rows .st').allInnerTexts(), ['Paused', 'Paused']);
   assert.deepEqual((await statuses('Pause')).sort(), [1, STATUS.paused, STATUS.paused]);
   await select(page, 'Pause-0', 'Pause-1');
-  await page.click('text=Unpause…');
+  await page.click('text=Resume…');
   await page.fill('[name=reason]', 'done');
-  await page.click('button:text("Unpause 2 workflows")');
+  await page.click('button:text("Resume 2 workflows")');
   assert.deepEqual(await statuses('Pause'), [1, 1, 1]);
   await close();
 });

@@ -46,7 +46,7 @@ test('the page of a run shows its deferred functions, scores and spans', async (
   ]) {
     assert.match(shown, expected);
   }
-  assert.doesNotMatch(shown, /Run again/);
+  assert.doesNotMatch(shown, /Rerun/);
   await close();
   await checkPage(`${BASE}/durable-endpoints`, 'durable-endpoints');
   await checkPage(`${BASE}/function-runs/${RUN}`, 'endpoint-run');

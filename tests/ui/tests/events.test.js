@@ -74,8 +74,8 @@ test('an event shows what it did, and a run why it waits', async () => {
   await page.getByLabel('Reason').fill('sent twice');
   await click(page, 'button', 'Cancel the run');
   assert.match(await text(page), /It was canceled: .*sent twice/);
-  await click(page, 'link', 'Run again…');
-  await click(page, 'button', 'Run again');
+  await click(page, 'link', 'Rerun…');
+  await click(page, 'button', 'Rerun');
   assert.match(await text(page), /Started by 1 event/);
   assert.notEqual(new URL(page.url()).pathname, run);
 

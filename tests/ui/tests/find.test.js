@@ -85,7 +85,7 @@ test('a whole id of any kind leads to its page', async () => {
   }
 });
 
-test('a search goes on by itself, and without the script by a link', async () => {
+test('a search resumes automatically, and without the script by a link', async () => {
   await jobs('parcels', 'addMany', { jobs: Array.from({ length: 45 }, (_, number) => ({ name: 'label', id: `label-${number}` })) });
   const { page, close } = await open(find('Label-'));
   await until(async () => new Set(await found(page)).size === 45);

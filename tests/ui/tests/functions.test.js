@@ -54,7 +54,7 @@ test('the run of an order is found, read, and run again from its failed step', a
   await page.waitForURL(/q=M/);
   assert.equal(await page.locator('#found tr').count(), 1);
   assert.match(await text(page, '#found'), /Failed[^]*"order":1008[^]*<b>declined<\/b>/);
-  assert.match(await page.getByRole('link', { name: 'Replay failed runs that match…' }).getAttribute('href'), /q=M/);
+  assert.match(await page.getByRole('link', { name: 'Rerun failed runs that match…' }).getAttribute('href'), /q=M/);
 
   await page.locator('#found a.id').click();
   assert.match(await text(page, '#step-c'), /<b>declined<\/b>\n +at charge \(\/app\/pay.js:7:11\)[^]*caused by connection reset/);
@@ -62,13 +62,14 @@ test('the run of an order is found, read, and run again from its failed step', a
   await reloadUntil(page, '#mentioned', /order-1008/);
   assert.match(await page.locator('#mentioned a').first().getAttribute('href'), /workflows\/order-1008/);
   await page.locator('#step-s > summary').click();
-  await click(page, 'link', 'Show all of it');
-  await page.locator('pre.whole', { hasText: 'THE END' }).waitFor();
+  await page.locator('#step-s').getByRole('button', { name: 'Show all' }).click();
+  await page.locator('#step-s').getByRole('button', { name: /more characters/ }).click();
+  await page.locator('#step-s pre', { hasText: 'THE END' }).waitFor();
 
   declined = 0;
   await page.locator('#step-c > summary').click();
   await page.locator('#step-c').getByRole('link', { name: 'Rerun from this step…' }).click();
-  await click(page, 'button', 'Run again');
+  await click(page, 'button', 'Rerun');
   await reloadUntil(page, 'main', /It has completed[^]*It repeats the run[^]*start[^]*kept/);
   assert.deepEqual(ran.toSorted(), [1007, 1008, 1009]);
   await close();
@@ -84,7 +85,7 @@ test('a function is paused and resumed, and its event waits meanwhile', async ()
   await reloadUntil(page, '#answer', /The function is paused; 1 event waits[^]*<i>migration<\/i>/);
   await checkPage(s.path('functions', 'shop-order'), 'function-paused');
   assert.ok(!ran.includes(1010));
-  await click(page, 'link', 'Resume function…');
+  await click(page, 'link', 'Resume…');
   assert.match(await text(page), /held back 1 event/);
   await click(page, 'button', 'Resume');
   await reloadUntil(page, '#found', /Completed[^\n]*\n?[^]*"order":1010/);

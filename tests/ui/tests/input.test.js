@@ -20,7 +20,7 @@ async function newSchedule(id, fields) {
 
 test('a schedule takes the words of the pages, a zone in any letter case, and pasted JSON', async () => {
   const { page, close } = await newSchedule('words', {
-    When: 'every 15 minutes\nMonday to Friday at 05:30', 'Time zone': 'america/new york', 'Catch up': '1 Year', 'Argument 1': '{“to”: “Zoë”}',
+    When: 'every 15 minutes\nMonday to Friday at 05:30', 'Time zone': 'america/new york', 'Catch-up window': '1 Year', 'Argument 1': '{“to”: “Zoë”}',
   });
   await page.waitForURL(/schedules\/words$/);
   assert.match(await text(page), /every 15 minutes; also Monday to Friday at 05:30, New York time/);

@@ -46,7 +46,7 @@ test('the pages say why each job is where it is', async () => {
     again: /attempt 1 of 5 failed.*The next one waits until /s,
     busy: /The worker exports-2 has had it.*64/s,
     next: /allows 1 job at a time, and has 1/,
-    done: /It completed.*"rows":12/s,
+    done: /Completed.*"rows": 12/s,
     parent: /waits for its child resize/,
   })) {
     await page.goto(new URL(`${QUEUES}/exports/jobs/${id}`, page.url()).href);

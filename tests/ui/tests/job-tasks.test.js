@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { UI, checkPage, open, reloadUntil, text } from '../src/browser.js';
+import { UI, checkPage, open, reloadUntil, text, showAllFilters } from '../src/browser.js';
 import { HOSTILE, space } from '../src/space.js';
 import { until } from '../src/until.js';
 
@@ -24,6 +24,7 @@ async function endNext(queue, operation, args) {
 }
 
 async function find(page, fields) {
+  await showAllFilters(page);
   const form = page.getByRole('search', { name: 'Filter' });
   for (const [label, value] of Object.entries(fields)) await form.getByLabel(label, { exact: true }).fill(value);
   await Promise.all([page.waitForEvent('load'), form.getByRole('button', { name: 'Find' }).click()]);
@@ -73,9 +74,9 @@ test("a job's page has its attempts and its links, and its data can be changed",
   assert.match(await text(page, '.attempts'), /Attempt 2\s+Failed.*mail-2.*no ink\n {4}at print \(label\.js:9\).*Attempt 1\s+Failed.*no paper/s);
   await reloadUntil(page, '#mentioned', /order-1009/);
   assert.match(await page.locator('#mentioned a').getAttribute('href'), /workflows\/order-1009/);
-  await page.getByRole('link', { name: 'Change the data…' }).click();
+  await page.getByRole('link', { name: 'Edit data…' }).click();
   await page.getByLabel('Data').fill('{"order": 7}');
-  await page.getByRole('button', { name: 'Change the data' }).click();
+  await page.getByRole('button', { name: 'Edit data' }).click();
   await page.waitForURL(/jobs\/1$/);
   assert.deepEqual((await call('labels', 'get', { ids: ['1'] })).jobs[0].data, { order: 7 });
   await close();

@@ -80,7 +80,7 @@ test('a Nexus endpoint is created, changed and deleted', async () => {
   const row = page.locator('tr', { hasText: name });
   assert.match(await row.innerText(), /the task queue billing in settings-.*<i>Invoices<\/i>/s);
   await row.getByRole('link', { name: 'Change…' }).click();
-  await page.getByLabel('Goes to').selectOption('external');
+  await page.getByLabel('Target').selectOption('external');
   await page.getByLabel('Address').fill('https://example.com/nexus');
   await page.getByRole('button', { name: 'Save' }).click();
   assert.match(await row.innerText(), /https:\/\/example.com\/nexus/);

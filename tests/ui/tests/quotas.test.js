@@ -16,6 +16,7 @@ test('an operator sets a quota, sees what it refuses, and removes it', async () 
     await page.getByRole('button', { name: 'Save' }).click();
   };
   const row = (name) => page.locator('tr', { hasText: name });
+  await page.locator('.nav').getByText('More').click();
   await page.getByRole('link', { name: 'Quotas' }).click();
   assert.match(await text(page), /Namespaces.*No quota.*Callers.*No quota/s);
 
@@ -45,6 +46,7 @@ test('an operator sets a quota, sees what it refuses, and removes it', async () 
   await page.getByRole('link', { name: /^Workflows/ }).click();
   assert.match(await text(page), /first/);
 
+  await page.locator('.nav').getByText('More').click();
   await page.getByRole('link', { name: 'Quotas' }).click();
   await row('1 of 3').getByRole('link', { name: 'Change…' }).click();
   assert.equal(await page.getByLabel('Open executions').inputValue(), '3');

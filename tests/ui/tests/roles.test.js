@@ -134,7 +134,7 @@ test('each page works with each role that it names', async () => {
     await Promise.all(ALLOWED[route.needs].map(async (role) => {
       const { status, html, headers } = await send(role, route);
       // These need more than the address, or are about something that not everybody has.
-      const mayFail = /\/(data|streams\/\w+|start-batch-operation|start-bulk-action|job-queues\/.*\/change|account\/password|principals\/.*)$/.test(route.path);
+      const mayFail = /\/(data|charts|expected-errors\/new|streams\/\w+|start-batch-operation|start-bulk-action|job-queues\/.*\/change|account\/password|principals\/.*)$/.test(route.path);
       assert.ok(status < 400 || (mayFail && [400, 404].includes(status)), `${about(role, route)}: ${status}`);
       assert.equal(headers.get('cache-control'), 'no-store', route.path);
       if (role === '*:admin' && headers.get('content-type')?.startsWith('text/html')) seen.set(route.path, html);
@@ -214,7 +214,7 @@ test('no page offers what the visitor may not do', async () => {
   }));
   assert.deepEqual([reader.refused, writer.refused], [[], []]);
   // Some actions open their form within a page that a reader may see.
-  assert.deepEqual(reader.texts.filter((text) => text.endsWith('…')).sort(), ['Ask the workflow…', 'Settings…']);
+  assert.deepEqual(reader.texts.filter((text) => text.endsWith('…')).sort(), ['Query the workflow…', 'Settings…']);
   const actions = [
     'Signal…', 'Retry now', 'Retry all…', 'Start again', 'Add a job…', 'Start an activity…', 'Backfill…', 'Stop…', 'Change limit…', 'Save this view…', 'Delete this view…',
   ];

@@ -21,12 +21,12 @@ test('a schedule can be created; mistakes are said at their field, and nothing t
   await page.getByLabel('Workflow type').fill('Report');
   await page.getByLabel('Task queue').fill('reports');
   await page.getByLabel('Argument 1').fill('{"a": 1,}');
-  await page.getByLabel('Catch up').fill('soon');
+  await page.getByLabel('Catch-up window').fill('soon');
   await page.getByRole('button', { name: 'Create' }).click();
   assert.match(await text(page), /This is not JSON/);
   assert.match(await text(page, '.field:has([name=catchup])'), /must be a time span/);
   await page.getByLabel('Argument 1').fill('{"id": 9007199254740993, "total": 12.00}');
-  await page.getByLabel('Catch up').fill('10 min');
+  await page.getByLabel('Catch-up window').fill('10 min');
   await page.getByRole('button', { name: 'Create' }).click();
   // The server finds the next mistake.
   assert.match(await text(page, '.field:has([name=rules])'), /Minute/);
@@ -107,7 +107,7 @@ test('a backfill counts its runs first', async () => {
   await page.getByRole('link', { name: 'Backfill…' }).click();
   await page.getByLabel('From').fill('2026-03-17T02:00:00');
   await page.getByLabel('Until').fill('2026-03-17T02:45:00');
-  await page.getByLabel('If another run is running').selectOption('Run both');
+  await page.getByLabel('Overlap policy').selectOption('Run both');
   await page.getByRole('button', { name: 'Count the runs' }).click();
   assert.equal(await text(page, 'td[data-l=runs]'), '4');
   await page.getByRole('button', { name: 'Backfill past' }).click();

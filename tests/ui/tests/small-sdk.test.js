@@ -89,10 +89,10 @@ describe('the small SDK', { concurrency: true }, () => {
     const { page, close } = await open(s.path('workflows', 'failed'));
     assert.match(await text(page, '#steps .step.failed'), /charge\s+failed, 2 attempts/);
     await checkLayout(page, 'small-sdk-failed');
-    await page.getByRole('link', { name: 'Reset to there…' }).click();
+    await page.getByRole('link', { name: 'Reset to that step…' }).click();
     assert.equal(await page.locator('input[name=event]:checked').inputValue(), String(eventId));
     assert.match(await text(page, 'table'), /reserve.*B7.*kept.*charge.*runs again/s);
-    await page.getByRole('button', { name: 'Reset to there' }).click();
+    await page.getByRole('button', { name: 'Reset to that step' }).click();
     await page.getByText('Reset from run').waitFor();
     await reloadUntil(page, '#steps', /reserve.*2 attempts.*charge\s+failed, 2 attempts/s);
     await close();

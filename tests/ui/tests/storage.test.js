@@ -36,7 +36,7 @@ test('the page says what takes the room, and what is in the bucket', async () =>
   await reloadUntil(page, '#kinds', /Cold histories: .* with 3 runs/);
   assert.match(await text(page, '#outlook'), /too early for a forecast|not growing/);
   assert.match(await text(page, '#kinds'), /Closed workflows\s+3\s+\d KB.*Open workflows\s+1\s.*deleted after 3 days/s);
-  assert.match(await text(page, '#database'), /In use.*Free inside it.*Room to grow/s);
+  assert.match(await text(page, '#database'), /In use.*Reusable space.*Free disk space/s);
   assert.ok((await text(page, '#namespaces')).includes(shop.namespace));
   assert.match(await text(page, '#cold-store'), /bucket\s+No errors\s+Mover\s+Up to date.*3 runs in \d pack/s);
   await close();

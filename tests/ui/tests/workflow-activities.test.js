@@ -37,11 +37,11 @@ test('an activity is paused and resumed', async () => {
 
 test("an activity's timeouts and task queue are changed", async () => {
   const { handle, page, close } = await chosen('Change timeouts and retries…');
-  await page.getByLabel('Time for all attempts').fill('soon');
+  await page.getByLabel('Schedule-to-close timeout').fill('soon');
   const form = page.url();
   await page.getByRole('button', { name: 'Change' }).click();
   await page.getByText('This must be a time span').waitFor();
-  await page.getByLabel('Time for all attempts').fill('3 h');
+  await page.getByLabel('Schedule-to-close timeout').fill('3 h');
   await page.getByLabel('Maximum number of attempts').fill('500');
   await page.getByRole('button', { name: 'Change' }).click();
   await page.getByText('3 h in total').first().waitFor();
@@ -73,7 +73,7 @@ test('an activity is failed by hand while it runs', async () => {
   await page.getByLabel('Message').fill('sold out');
   await page.getByLabel('Type of the error').fill('OutOfStock');
   await page.getByRole('button', { name: 'Fail activity' }).click();
-  await page.locator('#side').getByText('sold out').first().waitFor();
+  await page.locator('#data').getByText('sold out').first().waitFor();
   await assert.rejects(handle.result());
   await close();
 });

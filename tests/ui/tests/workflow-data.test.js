@@ -35,8 +35,8 @@ test('the history and its data can be downloaded as they were stored', async () 
   const run = await page.locator('main').getAttribute('data-run-id');
   const history = await (await fetch(`${UI}${address(handle, `/${run}/history.json`)}`)).json();
   assert.deepEqual(history.events.map((event) => Number(event.eventId)), history.events.map((_, index) => index + 1));
-  await page.locator('#side').getByText(/KB more/).first().waitFor();
-  const link = page.locator('#side figure').nth(1).locator('a.copy');
+  await page.locator('#data').getByText(/KB more/).first().waitFor();
+  const link = page.locator('#data figure').nth(1).locator('a.copy');
   const data = await (await fetch(UI + (await link.getAttribute('href')))).text();
   assert.equal(data, JSON.stringify('x'.repeat(50_000)));
   await close();

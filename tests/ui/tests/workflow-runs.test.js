@@ -10,7 +10,7 @@ test('reset: earlier steps are kept, and the chosen one runs again', async () =>
   const handle = await start('TripBooking', { trip: '7f21' });
   await handle.result().catch(() => {});
   const { page, close } = await open(address(handle));
-  await page.locator('#answer').getByText('Reset to there…').click();
+  await page.locator('#answer').getByText('Reset to that step…').click();
   const row = (name) => page.locator('tr', { hasText: name });
   assert.match(await row('bookHotel').innerText(), /H-99231[\s\S]*kept/);
   assert.match(await row('cancelHotel').innerText(), /BookingLocked[\s\S]*runs again/);
@@ -20,7 +20,7 @@ test('reset: earlier steps are kept, and the chosen one runs again', async () =>
   await row('bookHotel').getByText('runs again').waitFor();
   assert.match(await row('bookFlight').innerText(), /kept/);
   await page.getByLabel('Reason').fill('the hotel is free again');
-  await page.getByRole('button', { name: 'Reset to there' }).click();
+  await page.getByRole('button', { name: 'Reset to that step' }).click();
   await page.locator('#relations').getByText('Reset from run').waitFor();
   assert.equal(await page.locator('#workflow-code.failed, .ev .is-bad:text("WorkflowTaskFailed")').count(), 0);
   const run = await page.locator('main').getAttribute('data-run-id');
@@ -39,7 +39,7 @@ test('start again: an open run is replaced, but only the one that the form names
   const [first, second] = [await mistyped(), await mistyped()];
   const { page, close } = await open(`/namespaces/default/start-workflow?from=${first.workflowId}&queue=${taskQueue}&delay=1h`);
   // A link cannot hide a value: only a visible field can be cleared.
-  await page.getByLabel('Begin after').clear();
+  await page.getByLabel('Start delay').clear();
   assert.equal((await fetch(page.url().replace('delay=', `delay=${'+'.repeat(200)}`))).status, 400);
   const indented = encodeURIComponent('[\r\n        1]');
   for (const path of [`workflows/${first.workflowId}/${first.firstExecutionRunId}/query?more=1&input=`, 'workflows?q=', 'schedules?q=']) {
@@ -60,16 +60,16 @@ test('start again: an open run is replaced, but only the one that the form names
 test('start again: the input is the same, byte for byte, unless somebody changes it', async () => {
   const handle = await start('Echo', { id: 1 }, 'second');
   await handle.result();
-  const { page, close } = await choose(handle, 'Start again with this input…');
+  const { page, close } = await choose(handle, 'Start again…');
   assert.equal(await page.getByLabel('Argument 2').inputValue(), '"second"');
   await page.getByLabel('Argument 1').fill('{"id":  9007199254740993, "total": 12.00}');
   await page.getByRole('button', { name: 'Add argument' }).click();
   await page.getByLabel('Argument 3').fill('3');
   await page.getByLabel('Workflow id').fill(`${handle.workflowId}-again`);
   await page.getByRole('button', { name: 'Start workflow' }).click();
-  await page.locator('#side').getByText('{"id":  9007199254740993, "total": 12.00}').first().waitFor();
+  await page.locator('#data').locator(`[data-source='{"id":  9007199254740993, "total": 12.00}']`).first().waitFor();
   await page.waitForLoadState();
-  assert.match(await page.locator('#side').innerText(), /3 of 3/);
+  assert.match(await page.locator('#data').innerText(), /3 of 3/);
   await close();
 });
 

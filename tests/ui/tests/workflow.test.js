@@ -19,7 +19,7 @@ test('an activity that keeps failing is open, with its error and what to do', as
     assert.equal(await step.getByText(button, { exact: true }).count(), 1, button);
   }
   await page.getByText('paymentDeadline').first().waitFor();
-  assert.match(await page.locator('#side').innerText(), /"customer":"9007199254740993"/);
+  assert.match(await page.locator('#data').innerText(), /"customer": "9007199254740993"/);
   await close();
   await handle.terminate();
 });
@@ -40,7 +40,7 @@ test('a workflow that waits shows timers, signals, updates and its child', async
   await page.locator('#relations').getByText('credit-').waitFor();
   // The workflow's own code names its queries and its details, a moment after the page.
   await page.locator('#queries').getByText('status', { exact: true }).waitFor();
-  await page.locator('#queries').getByText('Score **0.83**').waitFor();
+  await page.locator('#queries').locator('strong', { hasText: '0.83' }).waitFor();
   await close();
   await handle.terminate();
 });
@@ -51,7 +51,7 @@ test('a failed workflow shows what failed first and what followed from it', asyn
   await checkPage(address(handle), 'workflow-failed');
   const { page, close } = await open(address(handle));
   assert.match(await page.title(), /^Failed: TripBooking-/);
-  assert.match(await page.locator('#side .tree').first().innerText(), /cancelHotel[\s\S]*no attempts left[\s\S]*BookingLocked/);
+  assert.match(await page.locator('#data .tree').first().innerText(), /cancelHotel[\s\S]*no attempts left[\s\S]*BookingLocked/);
   await page.getByText('Failed 2', { exact: true }).click();
   assert.deepEqual(await page.locator('.step:visible .step-name b').allInnerTexts(), ['bookCar', 'cancelHotel']);
   await page.waitForURL(/show=failed/);

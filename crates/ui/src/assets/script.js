@@ -1,4 +1,4 @@
-// Everything works without this file. It keeps pages up to date, copies texts, counts times, and knows some keys.
+// Everything works without this file. It keeps pages up to date, counts times, and knows some keys.
 //
 // What pages say to it:
 //   data-live (with an id)    this part is read again and changed in place. In a `tbody`, rows change but never move
@@ -8,7 +8,6 @@
 //   data-load (with an id)    this part is read once from that address, because it takes longer than the rest.
 //                             If the answer has a data-load of its own, that is read, too
 //   data-go-on                the link in #progress with which a search goes on. data-found (with an id) has its rows
-//   data-copy, data-copy-from, data-copy-figure   copies this text, a file, or the figure around the button
 //   data-count                a time that counts: "ago", "in" or "since"
 //   data-on-change            a button that is pressed when a radio button of its form changes
 //   data-select-all, data-selected   a box that selects all rows, and where their number is written
@@ -117,6 +116,8 @@ function change(old, fresh) {
     return;
   }
   if (old.nodeName !== fresh.nodeName || old.nodeType !== Node.ELEMENT_NODE) return void old.replaceWith(fresh);
+  // json.js has drawn it. It stays as it is folded until its text changes.
+  if (old.dataset.source !== undefined) return void (old.dataset.source === fresh.textContent || old.replaceWith(fresh));
   if (loaded.has(old) || fresh.hasAttribute("data-unknown") || old.isEqualNode(fresh)) return;
   for (const { name } of [...old.attributes]) if (name !== "open" && !fresh.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of fresh.attributes) if (name !== "open" && old.getAttribute(name) !== value) old.setAttribute(name, value);
@@ -271,17 +272,7 @@ async function goOn() {
 // After a failure, the link is still there.
 inZone.then(goOn).catch(() => {}).finally(() => $("#progress")?.removeAttribute("aria-busy"));
 
-// ---- Copying and selecting
-
-document.addEventListener("click", async (event) => {
-  const button = event.target.closest?.("[data-copy], [data-copy-from], [data-copy-figure]");
-  if (!button) return;
-  const { copy, copyFrom } = button.dataset;
-  const text = copy ?? (copyFrom ? await (await fetch(copyFrom)).text() : $("pre", button.closest("figure")).textContent);
-  await navigator.clipboard.writeText(text);
-  $("use", button).setAttribute("href", "#s-ok");
-  setTimeout(() => $("use", button).setAttribute("href", "#i-copy"), 1000);
-});
+// ---- Selecting
 
 const boxes = (form) => $$("td input[type=checkbox]", form);
 document.addEventListener("change", ({ target }) => {

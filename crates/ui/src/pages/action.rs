@@ -58,7 +58,7 @@ impl Action {
             Self::StartAgain => ("start-again", "Start again"),
             Self::Signal => ("signal", "Signal"),
             Self::Pause => ("pause", "Pause"),
-            Self::Unpause => ("unpause", "Unpause"),
+            Self::Unpause => ("unpause", "Resume"),
             Self::Cancel => ("cancel", "Cancel"),
             Self::Reset => ("reset", "Reset"),
             Self::Terminate => ("terminate", "Terminate"),

@@ -47,7 +47,7 @@ fn words(kind: BatchOperationType) -> (&'static str, &'static str) {
         Kind::UpdateExecutionOptions | Kind::UpdateWorkflowExecutionOptions => {
             ("Change the options of", "workflow")
         }
-        Kind::UnpauseActivity => ("Unpause the activities of", "workflow"),
+        Kind::UnpauseActivity => ("Resume the activities of", "workflow"),
         Kind::UpdateActivityOptions => ("Change the activities of", "workflow"),
         Kind::ResetActivity => ("Retry the activities of", "workflow"),
         Kind::TerminateActivity => ("Terminate", "job"),
@@ -124,9 +124,9 @@ async fn list(view: View, values: Values) -> Result<Response, Failure> {
         join_all(found.operation_info.iter().map(|info| describe(&view, &info.job_id))).await;
     let path = view.link(["batch-operations"]);
     let main = html! {
-        div.row { h1 { "Batches" } }
+        div.row { h1 { "Bulk actions" } }
         @if found.operation_info.is_empty() {
-            (none("No batch operations yet", &html! {
+            (none("No bulk actions yet", &html! {
                 "Select several " a href=(view.link(["workflows"])) { "workflows" }
                 " to retry, signal, cancel, reset or terminate them at once. Actions on many "
                 a href=(view.link(["job-queues"])) { "jobs" } " or "
@@ -178,7 +178,7 @@ async fn list(view: View, values: Values) -> Result<Response, Failure> {
             }
         }
     };
-    Ok(Page::new(Place::Batches, "Batches", main).show(&view).await)
+    Ok(Page::new(Place::Batches, "Bulk actions", main).show(&view).await)
 }
 
 fn failed(count: i64) -> Markup {
@@ -216,7 +216,7 @@ async fn show(view: &View, id: &str, typed: &Typed) -> Result<Response, Failure>
         heading.clone()
     };
     let main = html! {
-        p.crumb { a href=(view.link(["batch-operations"])) { "Batches" } }
+        p.crumb { a href=(view.link(["batch-operations"])) { "Bulk actions" } }
         div.row id="state" data-live {
             h1 { (heading) } " " (state(found.state()))
             @if is_running && !stopping && view.may(WRITE) { span.row.end { a.btn href={ (address) "?stop=1" } { "Stop…" } } }

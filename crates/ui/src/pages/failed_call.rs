@@ -89,6 +89,7 @@ async fn page(view: &View, failure: &Failure, reads: bool) -> Page {
             }
             div.why-cols {
                 div {
+                    h2.sr { "Details" }
                     h3 { "How we know" }
                     ul.know {
                         li { (coloured_icon(shape, class)) span { "The answer was: " code { (failure.message) } } }

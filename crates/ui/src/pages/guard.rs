@@ -68,6 +68,6 @@ pub(super) async fn refuse_forged_forms(
         Ok(form) if has_token(&form, token) => {
             next.run(Request::from_parts(head, Body::from(form))).await
         }
-        _ => refuse("this form is not from a page of your present session; open the page again"),
+        _ => refuse("this form is not from a page of your current session; open the page again"),
     }
 }

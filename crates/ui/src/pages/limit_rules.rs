@@ -103,7 +103,7 @@ async fn show(view: &View, typed: &Typed) -> Response {
             (typed.text("task_queue", "Task queue", "Empty: all."))
             (typed.text("type", "Type", "Empty: all."))
             (typed.text("key", "Key", "An expression, such as task.input[0].customer. Empty: the fairness key."))
-            (typed.digits("concurrency", "At a time", "For each key. Empty: any number."))
+            (typed.digits("concurrency", "Concurrency", "For each key. Empty: any number."))
             (typed.digits("rate", "Starts in a period", "For each key. Empty: any number."))
             (typed.text("rate_period", "Period", "Such as 1 min. Empty: a second."))
             (typed.digits("burst", "Burst", "How many may start at once after a quiet time. Empty: one."))

@@ -8,8 +8,10 @@ mod audit;
 mod batches;
 mod bulk;
 pub(crate) mod bulk_action;
+mod charts;
 mod deployments;
 mod events;
+mod expected_errors;
 pub(crate) mod failed_call;
 mod find;
 mod functions;
@@ -55,6 +57,8 @@ pub(crate) fn routes(server: Server) -> Router {
         .merge(batches::routes())
         .merge(bulk::routes())
         .merge(bulk_action::routes())
+        .merge(charts::routes())
+        .merge(expected_errors::routes())
         .merge(find::routes())
         .merge(job_queues::routes())
         .merge(events::routes())

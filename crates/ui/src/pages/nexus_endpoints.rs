@@ -58,7 +58,7 @@ async fn list(view: View, typed: Typed) -> Result<Response, Failure> {
             }))
         } @else {
             table.cards {
-                thead { tr { th { "Endpoint" } th { "Goes to" } @if view.sign_in().is_some() { th { "May be called from" } } th { "Description" } th { "Changed" } th {} } }
+                thead { tr { th { "Endpoint" } th { "Target" } @if view.sign_in().is_some() { th { "May be called from" } } th { "Description" } th { "Changed" } th { span.sr { "Action" } } } }
                 tbody {
                     @for endpoint in &listed.endpoints {
                         @let spec = endpoint.spec.clone().unwrap_or_default();
@@ -191,7 +191,7 @@ async fn save(view: View, mut typed: Typed) -> Result<Response, Failure> {
 async fn form(view: &View, existing: Option<&Endpoint>, typed: &Typed) -> Response {
     let name = existing.and_then(|endpoint| endpoint.spec.as_ref()).map(|spec| &spec.name[..]);
     let title = name.map_or("New endpoint".to_owned(), |name| format!("Change {name}"));
-    let targets = [("worker", "A task queue of this server"), ("external", "An address elsewhere")];
+    let targets = [("worker", "A task queue of this server"), ("external", "An external URL")];
     let main = html! {
         p.crumb { a href=(LIST) { "Nexus endpoints" } }
         div.row {
@@ -205,10 +205,10 @@ async fn form(view: &View, existing: Option<&Endpoint>, typed: &Typed) -> Respon
             form.box.flow method="post" {
                 (typed.text("name", "Name", "Workflows call it by this name: letters, digits and dashes."))
                 (typed.text("description", "Description", ""))
-                (typed.choice("target", "Goes to", targets, ""))
+                (typed.choice("target", "Target", targets, ""))
                 (typed.text("namespace", "Namespace", "For a task queue."))
                 (typed.text("queue", "Task queue", "Workers with Nexus services poll it."))
-                (typed.text("url", "Address", "For an address elsewhere, such as https://example.com/nexus."))
+                (typed.text("url", "Address", "For an external URL, such as https://example.com/nexus."))
                 @if existing.is_some() { input type="hidden" name="version" value=(typed.get("version")); }
                 (buttons("", if existing.is_some() { "Save" } else { "Create" }, LIST))
             }

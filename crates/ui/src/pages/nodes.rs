@@ -35,17 +35,17 @@ async fn show(view: View) -> Result<Response, Failure> {
         h1 { "Nodes" }
         (health(&view, &cluster))
         @if let Some(known) = &cluster.sites { section id="sites" data-live { h2.head { "Sites" } (sites::shown(&view, known)) } }
-        section id="nodes" data-live { h2.head { "Who owns what" } (nodes(&view, &cluster)) }
+        section id="nodes" data-live { h2.head { "Shard ownership" } (nodes(&view, &cluster)) }
         @if cluster.is_cluster {
             div.cols {
                 section id="standbys" data-live {
-                    h2.head { "Standbys of the database" }
+                    h2.head { "Database standbys" }
                     @match &cluster.replication {
                         Some(replication) => (standbys(replication)),
                         None => p.soft { "Unknown: " (cluster.database_error) "." },
                     }
                 }
-                section id="events" data-live { h2.head { "What has happened" } (events(&view, &cluster)) }
+                section id="events" data-live { h2.head { "Cluster events" } (events(&view, &cluster)) }
             }
         }
     };
@@ -74,6 +74,7 @@ fn health(view: &View, cluster: &DescribeClusterResponse) -> Markup {
             }
             @if cluster.problems.len() > 1 {
                 div.why-more {
+                    h2.sr { "Details" }
                     h3 { "Also" }
                     ul.know {
                         @for other in &cluster.problems[1..] {
@@ -128,7 +129,7 @@ fn nodes(view: &View, cluster: &DescribeClusterResponse) -> Markup {
         table.cards {
             thead {
                 tr {
-                    th { "Node" } th { "State" } th { "Shards" } th { "A commit takes" } th { "99 of 100 within" }
+                    th { "Node" } th { "State" } th { "Shards" } th { "Commit latency" } th { "p99" }
                     th { "Version" } th { "Started" }
                 }
             }
@@ -169,12 +170,12 @@ fn row(view: &View, node: &ClusterNode, is_cluster: bool) -> Markup {
                 }
             }
             td.all data-l="Shards" { (shards(&node.shards)) }
-            td data-l="A commit takes" {
+            td data-l="Commit latency" {
                 (commit(node.commit_p50))
                 // Only a node that has answered reports its memory.
                 @if node.commit_p50.is_none() && node.memory > 0 { span.soft { "nothing written yet" } }
             }
-            td data-l="99 of 100 within" { (commit(node.commit_p99)) }
+            td data-l="p99" { (commit(node.commit_p99)) }
             td data-l="Version" { (node.version) }
             td data-l="Started" { @if let Some(started) = time(node.start_time.as_ref()) { (view.when(started)) } }
         }
@@ -220,7 +221,7 @@ fn standbys(replication: &Replication) -> Markup {
         }
         @if !standbys.is_empty() || !idle_slots.is_empty() {
             table.cards {
-                thead { tr { th { "Standby" } th { "State" } th { "Behind by" } } }
+                thead { tr { th { "Standby" } th { "State" } th { "Replication lag" } } }
                 tbody {
                     @for standby in standbys {
                         tr {
@@ -229,7 +230,7 @@ fn standbys(replication: &Replication) -> Markup {
                                 @if standby.state.is_empty() { "connected" }
                                 @else { (standby.state) @if standby.is_synchronous { ", synchronous" } }
                             }
-                            td data-l="Behind by" {
+                            td data-l="Replication lag" {
                                 @if standby.lag.is_some() {
                                     (short(span(standby.lag.as_ref()))) ", " (size(standby.lag_bytes.unsigned_abs()))
                                 } @else { span.soft { "unknown" } }

@@ -25,7 +25,7 @@ use proto::temporal::api::workflowservice::v1::{
 use runbooks::Runbook;
 
 use self::other_kinds::OtherKinds;
-use super::storage;
+use super::{expected_errors, storage};
 use crate::frame::{Page, Place};
 use crate::pages::nodes::sites;
 use crate::pages::task_queues::oldest;
@@ -87,6 +87,7 @@ async fn overview(view: View) -> Result<Response, Failure> {
         || statistics.points.iter().any(|it| it.started_count > 0);
     let (title, rest) =
         (title(problems.len() + of_sites.len() + of_storage.len()), rest(found, has_workflows));
+    let expected = expected_errors::read(&view).await.unwrap_or_default();
     let new_build = new_build(&view, &deployments.unwrap_or_default().worker_deployments);
     let main = html! {
         div.row id="title" data-live { h1 { (title) } " " span.soft { (rest) @if let Some(at) = old { " As of " (view.when(at)) "." } } }
@@ -94,6 +95,9 @@ async fn overview(view: View) -> Result<Response, Failure> {
             (of_server(&of_sites, "/nodes", Runbook::for_cluster))
             (of_server(&of_storage, &view.link(["storage"]), Runbook::for_storage))
             (listed_problems(&view, &problems))
+            @if !expected.is_empty() {
+                p.pad.soft { a href=(view.link(["expected-errors"])) { (counted(expected.len() as i64, "expected error")) } " not shown." }
+            }
         }
         section id="notes" data-live hidden[notes.is_empty()] {
             @if !notes.is_empty() {
@@ -137,7 +141,7 @@ fn of_server(
                     li class=(if problem.is_critical { "is-bad" } else { "is-warn" }) {
                         (level_icon(if problem.is_critical { Level::Error } else { Level::Warning }))
                         div { p { b { (problem.summary) } } p { (problem::advice(problem)) } }
-                        div.row { a.btn href=(page) { "Why?" } a.btn href=(help(problem).path()) { "Runbook" } }
+                        div.row { a href=(help(problem).path()) { "Runbook" } a href=(page) { "Why?" } }
                     }
                 }
             }
@@ -150,7 +154,7 @@ fn listed_problems(view: &View, problems: &[&Problem]) -> Markup {
         @if !problems.is_empty() {
             ul.prob { @for problem in problems.iter().take(PROBLEMS_MAX) { (problem::shown(view, problem)) } }
         }
-        @if problems.len() > PROBLEMS_MAX { p.soft { "The worst " (PROBLEMS_MAX) " of " (problems.len()) "." } }
+        @if problems.len() > PROBLEMS_MAX { p.soft { "The first " (PROBLEMS_MAX) " of " (problems.len()) "." } }
     }
 }
 
@@ -176,7 +180,7 @@ async fn first_steps(view: &View) -> Response {
     let main = html! {
         div.row id="title" data-live { h1 { (NO_WORK) } " " span.soft { "Each of these takes two commands." } }
         div.flow id="problems" data-live {
-            (steps.shown("A workflow: steps that go on after any crash, for minutes or months", Template::Workflow))
+            (steps.shown("A workflow: steps that continue after any crash, for minutes or months", Template::Workflow))
             (steps.shown("A job: one task in the background, with retries", Template::Job))
             (steps.shown("A function: steps that an event starts", Template::Function))
         }
@@ -322,7 +326,7 @@ fn charts(
                 p.head {
                     b { "Wait for a worker" } " " span.soft { "dotted: p50" } " " span.end { "p99 " span.big { (wait) } }
                 }
-                (line(&format!("Wait for a worker: 99 of 100 tasks within {wait}"), &[
+                (line(&format!("Wait for a worker: p99 {wait}"), &[
                     Line { class: "", values: &p99 },
                     Line { class: "past", values: &p50 },
                 ], event))

@@ -101,7 +101,7 @@ async fn list(view: View) -> Result<Response, Failure> {
                         @if refusing.len() > 1 { " and " (refusing.len() - 1) " more have" } @else { " has" }
                         " refused calls in the last five minutes."
                     }
-                    " SDKs repeat such calls for a while, and then give up. Workers are not held back."
+                    " SDKs retry such calls for a while, and then give up. Workers are not held back."
                 }
                 (runbook(Runbook::SlowOrFailingServer))
             } @else {
@@ -133,7 +133,7 @@ fn section(view: &View, kind: Kind, all: &[QuotaStatus]) -> Markup {
                             th { (kind.label()) }
                             @for (_, label, ..) in kind.limits() { th { (label) } }
                             th { "Refused" }
-                            th {}
+                            th { span.sr { "Action" } }
                         }
                     }
                     tbody { @for status in rows { (row(view, kind, status)) } }
@@ -231,7 +231,7 @@ async fn form(view: &View, typed: &Typed) -> Result<Response, Failure> {
     let main = html! {
         p.crumb { a href=(back) { "Quotas" } }
         h1 { (title) }
-        p.note { "It applies at once. Calls above a limit are refused; what has started goes on. An empty field means no limit." }
+        p.note { "It applies at once. Calls above a limit are refused; what has started continues. An empty field means no limit." }
         (typed.problem())
         div.cols.main {
             form.box.flow method="post" {

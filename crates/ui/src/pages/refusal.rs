@@ -47,6 +47,7 @@ fn page(
             p.why-say { (icon("i-key")) span { b { (sentence) } " Nothing was changed." } }
             div.why-cols {
                 div {
+                    h2.sr { "Details" }
                     h3 { "How we know" }
                     ul.know {
                         li {

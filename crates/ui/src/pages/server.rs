@@ -68,12 +68,12 @@ async fn show(view: View) -> Result<Response, Failure> {
                         Health::Fault => {
                             b { "The server accepts no changes" }
                             @if let Some(since) = time(server.fault_time.as_ref()) { " since " (view.when(since)) }
-                            ": " code { (server.fault) } ". What it has accepted is safe. It goes on by itself when the "
+                            ": " code { (server.fault) } ". What it has accepted is safe. It resumes automatically when the "
                             "cause is gone."
                         },
                         Health::DiskAlmostFull => {
                             b { "Only " (bytes(server.disk_free)) " are free on the disk." }
-                            " When it is full, the server accepts no changes until there is room."
+                            " When it is full, the server accepts no changes until you free disk space."
                         },
                         Health::Fine => { b { "The server accepts work." } },
                     }
@@ -98,7 +98,7 @@ async fn show(view: View) -> Result<Response, Failure> {
                 }
             }
             section {
-                div.head { h2 { "Storage" } " " a href="/storage" { "What takes the room, and how it grows" } }
+                div.head { h2 { "Storage" } " " a href="/storage" { "Disk usage and growth" } }
                 dl.list {
                     dt { "Database" }
                     dd {
@@ -111,8 +111,8 @@ async fn show(view: View) -> Result<Response, Failure> {
                         dd { (bar(used, server.disk_size as f64)) " " (bytes(server.disk_free)) " of " (bytes(server.disk_size)) " free" }
                     }
                     @if commit[1] > Duration::ZERO {
-                        dt { "A commit takes" }
-                        dd { (span_text(commit[0])) ", at most " (span_text(commit[1])) " for 99 of 100" }
+                        dt { "Commit latency" }
+                        dd { "p50 " (span_text(commit[0])) ", p99 " (span_text(commit[1])) }
                     }
                 }
             }

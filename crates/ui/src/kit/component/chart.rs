@@ -70,6 +70,34 @@ pub(crate) fn single_bars(label: &str, values: &[(&str, f64)], places: usize) ->
     }
 }
 
+/// One interval of a chart: its value in words, and its bars with their classes. A later bar covers an earlier one.
+pub(crate) struct Column {
+    pub text: String,
+    pub bars: Vec<(&'static str, f64)>,
+}
+
+/// Bars over time, on one scale. Each column has its text as a tooltip.
+pub(crate) fn columns(label: &str, columns: &[Column]) -> Markup {
+    const SMALLEST: f64 = 1.0;
+    let most = most(columns.iter().flat_map(|it| &it.bars).map(|(_, value)| value));
+    let is_drawn = |column: &Column| column.bars.iter().any(|(_, value)| *value > 0.0);
+    html! {
+        svg viewBox={ "0 0 " (columns.len()) " 40" } preserveAspectRatio="none" role="img" aria-label=(label) {
+            line x2=(columns.len()) y1="40" y2="40" vector-effect="non-scaling-stroke" {}
+            @for (x, column) in columns.iter().enumerate().filter(|(_, column)| is_drawn(column)) {
+                g {
+                    title { (column.text) }
+                    rect.hover x=(x) width=".8" height="40" {}
+                    @for (class, value) in &column.bars {
+                        @let top = height(*value, most).min(HEIGHT - SMALLEST);
+                        rect class=(class) x=(x) width=".8" y=(short(top)) height=(short(HEIGHT - top)) {}
+                    }
+                }
+            }
+        }
+    }
+}
+
 /// The texts below a chart: the time at its begin, an event, and now.
 pub(crate) fn axis(begin: &str, event: Option<&Event>) -> Markup {
     /// The texts at the ends need this much, in percent.

@@ -21,10 +21,10 @@ pub(crate) fn kind(failure: &Failure) -> String {
             info.r#type.clone()
         }
         Some(FailureInfo::TimeoutFailureInfo(info)) => match info.timeout_type() {
-            TimeoutType::StartToClose => "Attempt took too long",
-            TimeoutType::ScheduleToStart => "No worker took it in time",
-            TimeoutType::ScheduleToClose => "No time left",
-            TimeoutType::Heartbeat => "Heartbeat missing",
+            TimeoutType::StartToClose => "Start-to-close timeout",
+            TimeoutType::ScheduleToStart => "Schedule-to-start timeout",
+            TimeoutType::ScheduleToClose => "Schedule-to-close timeout",
+            TimeoutType::Heartbeat => "Heartbeat timeout",
             TimeoutType::Unspecified => "Timed out",
         }
         .to_owned(),
@@ -62,7 +62,7 @@ pub(crate) fn title(failure: &Failure) -> Markup {
 pub(crate) fn stack_trace(failure: &Failure) -> Markup {
     html! {
         @if !failure.stack_trace.is_empty() {
-            details { summary.soft { "Stack trace" } pre { (cut(&failure.stack_trace, STACK_TRACE_MAX)) } }
+            details { summary.soft { "Stack trace" } pre tabindex="0" { (cut(&failure.stack_trace, STACK_TRACE_MAX)) } }
         }
     }
 }
@@ -82,7 +82,7 @@ fn note(failure: &Failure) -> Option<&'static str> {
 /// Why there is no further attempt.
 fn retry_note(state: RetryState) -> Option<&'static str> {
     Some(match state {
-        RetryState::NonRetryableFailure => "not worth a retry",
+        RetryState::NonRetryableFailure => "non-retryable",
         RetryState::MaximumAttemptsReached => "no attempts left",
         RetryState::Timeout => "no time left",
         RetryState::CancelRequested => "cancel requested",

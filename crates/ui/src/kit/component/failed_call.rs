@@ -27,26 +27,26 @@ pub(crate) fn kind(code: i32) -> Kind {
         }
         Failure::NOT_FOUND => (
             "NOT_FOUND",
-            "It is not there.",
+            "It was not found.",
             "Check the address. Closed workflows are deleted after the retention of their namespace, and jobs as their options say.",
         ),
         Failure::ALREADY_EXISTS => (
             "ALREADY_EXISTS",
-            "It exists already.",
+            "It already exists.",
             "Choose another name, or change the existing one.",
         ),
         Failure::PERMISSION_DENIED => {
-            ("PERMISSION_DENIED", "You may not do this.", "Ask somebody who has this right.")
+            ("PERMISSION_DENIED", "You may not do this.", "Ask someone who has this permission.")
         }
         Failure::RESOURCE_EXHAUSTED => (
             "RESOURCE_EXHAUSTED",
             "The server accepts no more work at the moment.",
-            "Wait until there is room, and try again. The message says which limit was reached.",
+            "Try again later. The message says which limit was reached.",
         ),
         Failure::FAILED_PRECONDITION => (
             "FAILED_PRECONDITION",
-            "This is not possible in the present state.",
-            "Look at the present state. Somebody else may have changed it.",
+            "This is not possible in the current state.",
+            "Look at the current state. Somebody else may have changed it.",
         ),
         Failure::UNIMPLEMENTED => {
             ("UNIMPLEMENTED", "This server cannot do this.", "A newer version of the server may.")
@@ -65,12 +65,10 @@ pub(crate) fn kind(code: i32) -> Kind {
             "The message says where. Look at the server's log.",
         ),
         1 => ("CANCELLED", "The call was canceled.", "Try again."),
-        Failure::DEADLINE_EXCEEDED => {
-            ("DEADLINE_EXCEEDED", "The server took too long.", "Try again.")
-        }
+        Failure::DEADLINE_EXCEEDED => ("DEADLINE_EXCEEDED", "The request timed out.", "Try again."),
         _ => (
             "INTERNAL",
-            "The server has made an error.",
+            "The server had an internal error.",
             "Look at the server's log. Then try again.",
         ),
     };
@@ -89,7 +87,7 @@ pub(crate) fn kind_of(failure: &Failure) -> Kind {
         },
         _ => Kind {
             sentence: "The history of this run is in the cold store, which the server cannot read at the moment.",
-            next: "Try again when the bucket is back. Lists still show the run, and open runs go on.",
+            next: "Try again when the bucket is back. Lists still show the run, and open runs continue.",
             ..kind
         },
     }

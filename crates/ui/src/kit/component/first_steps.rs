@@ -59,9 +59,9 @@ impl FirstSteps {
         let how = html! {
             p {
                 @match template {
-                    Template::Workflow => { "Connect an SDK of Temporal to " code { (grpc) } "." }
+                    Template::Workflow => { "Connect a Temporal SDK to " code { (grpc) } "." }
                     Template::Job => { "Point BullMQ, with " code { "steadfast-bullmq" } ", at " code { (http) } "." }
-                    Template::Function => { "Point an SDK of Inngest at " code { (http) } "." }
+                    Template::Function => { "Point an Inngest SDK at " code { (http) } "." }
                 }
                 " Or start with a small project:"
             }

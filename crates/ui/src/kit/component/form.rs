@@ -146,7 +146,7 @@ impl Typed {
 
     /// The field must not be empty.
     pub(crate) fn required(&mut self, name: &str) -> String {
-        self.needed(name, "This is needed.")
+        self.needed(name, "This field is required.")
     }
 
     /// The field must not be empty. `error` says why.
@@ -255,7 +255,7 @@ impl Typed {
     pub(crate) fn new_password(&mut self) -> String {
         let password = self.raw("password").to_owned();
         if password.is_empty() {
-            self.wrong("password", "This is needed.");
+            self.wrong("password", "This field is required.");
         } else if password != self.raw("repeat") {
             self.wrong("repeat", "The two passwords differ.");
         }

@@ -9,12 +9,15 @@ pub(crate) mod execution_failure;
 pub(crate) mod failed_call;
 pub(crate) mod first_steps;
 pub(crate) mod form;
+pub(crate) mod markdown;
 pub(crate) mod name;
 pub(crate) mod payload;
 pub(crate) mod problem;
 pub(crate) mod recurring;
 pub(crate) mod role;
+pub(crate) mod trend;
 pub(crate) mod work_filter;
+pub(crate) mod work_type;
 
 use maud::{Markup, Render, html};
 use proto::steadfast::api::v1::link::Target;
@@ -72,20 +75,68 @@ pub(crate) fn why(
         Condition::Completed | Condition::ContinuedAsNew => "How did it end?",
         Condition::Failed | Condition::TimedOut => "Why did it fail?",
         Condition::Canceled | Condition::Terminated => "Why did it end?",
-        _ => "Why is it not progressing?",
+        Condition::Unspecified | Condition::Running => "What is it doing?",
+        Condition::Waiting => "What is it waiting for?",
+        Condition::Retrying | Condition::Stuck | Condition::Paused => "Why is it not progressing?",
     };
+    // The section stays, so that the script can hide the answer before it.
+    if says_only_completed(explanation) {
+        return html! { section id="answer" data-live hidden {} };
+    }
     html! {
         section class={ "why " (style.class) } aria-labelledby="why" id="answer" data-live {
             h2 id="why" { (question) }
-            p.why-say { (icon(style.icon)) span { (text(view, explanation.sentence.as_ref())) } }
-            @if !explanation.evidence.is_empty() || !explanation.next_steps.is_empty() {
-                div.why-cols {
-                    @if !explanation.evidence.is_empty() { div { h3 { "How we know" } (know(view, explanation)) } }
-                    div { h3 { "What to do" } (todo(view, explanation, actions)) }
-                }
-            }
-            @if let Some(help) = help { (runbook(help)) }
+            (why_say(view, explanation))
+            (why_cols(view, explanation, actions, help))
         }
+    }
+}
+
+/// Whether it adds nothing to the state beside the title: no evidence, no error and no link.
+fn says_only_completed(explanation: &Explanation) -> bool {
+    let mut spans = explanation.sentence.iter().flat_map(|text| &text.spans);
+    explanation.condition() == Condition::Completed
+        && explanation.evidence.is_empty()
+        && spans.all(|span| span.link.is_none() && !matches!(span.value, Some(Value::Code(_))))
+}
+
+/// As [`why`], above a list. Failures stop nothing, and the list shows them, so only their sentence is unfolded.
+pub(crate) fn why_above_list(
+    view: &View,
+    explanation: &Explanation,
+    actions: &[Markup],
+    help: Option<Runbook>,
+) -> Markup {
+    if explanation.condition() != Condition::Failed {
+        return why(view, explanation, actions, help);
+    }
+    html! {
+        section.why.folded.is-bad id="answer" data-live {
+            (why_say(view, explanation))
+            details { summary { "Details and next steps" } h2.sr { "Details" } (why_cols(view, explanation, actions, help)) }
+        }
+    }
+}
+
+fn why_say(view: &View, explanation: &Explanation) -> Markup {
+    let shape = icon(style(explanation.condition()).icon);
+    html! { p.why-say { (shape) span { (text(view, explanation.sentence.as_ref())) } } }
+}
+
+fn why_cols(
+    view: &View,
+    explanation: &Explanation,
+    actions: &[Markup],
+    help: Option<Runbook>,
+) -> Markup {
+    html! {
+        @if !explanation.evidence.is_empty() || !explanation.next_steps.is_empty() {
+            div.why-cols {
+                @if !explanation.evidence.is_empty() { div { h3 { "How we know" } (know(view, explanation)) } }
+                div { h3 { "What to do" } (todo(view, explanation, actions)) }
+            }
+        }
+        @if let Some(help) = help { (runbook(help)) }
     }
 }
 

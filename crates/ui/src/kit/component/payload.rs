@@ -1,4 +1,4 @@
-//! Payloads: shown as the text that was stored, never parsed and printed again.
+//! Payloads: sent as the text that was stored, never parsed and printed again. `ui/assets/json.js` indents it.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -168,6 +168,10 @@ pub(crate) fn first_value(text: &str) -> Option<&str> {
     None
 }
 
+pub(crate) fn is_json(text: &str) -> bool {
+    serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok()
+}
+
 /// A payload with its size, and buttons that copy and download it. Shows at most `bytes` of it.
 fn figure(title: &str, place: &str, payload: &Payload, download: &str, bytes: usize) -> Markup {
     let length = payload.data.len();
@@ -182,7 +186,6 @@ fn figure(title: &str, place: &str, payload: &Payload, download: &str, bytes: us
                 @if !place.is_empty() { ", " }
                 @if text.is_none() { (encoding) ", " }
                 (size(length as u64))
-                @if text.is_some() && !all { ", first " (size(shown.len() as u64)) }
                 @if text.is_some() {
                     " "
                     button.copy type="button" title="Copy" aria-label={ "Copy " (label) }
@@ -190,7 +193,7 @@ fn figure(title: &str, place: &str, payload: &Payload, download: &str, bytes: us
                 }
                 a.copy href=(download) download title="Download" aria-label={ "Download " (label) } { (icon("i-get")) }
             }
-            pre {
+            pre tabindex="0" data-json[text.is_some_and(is_json)] data-rest=[(!all).then_some(download)] {
                 @match text {
                     Some(_) => {
                         (shown)

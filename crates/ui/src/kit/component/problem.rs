@@ -1,17 +1,19 @@
 //! A problem that several executions share, and the buttons for actions on jobs and functions.
 
 use maud::{Markup, html};
-use proto::steadfast::api::v1::link::Target;
-use proto::steadfast::api::v1::{Action, ActionKind, ClusterProblem, Level, Problem, Reason};
+use proto::steadfast::api::v1::{
+    Action, ActionKind, ClusterProblem, Explanation, Level, Problem, Reason,
+};
 
 use super::bulk_link;
-use super::{level_icon, recurring, text, workflow_address};
+use super::{level_icon, recurring, text, work_type, workflow_address};
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use runbooks::Runbook;
 
 /// An entry of a `ul.prob`.
 pub(crate) fn shown(view: &View, problem: &Problem) -> Markup {
+    let runbook = Runbook::for_listed(problem);
     let class = match problem.level() {
         Level::Error => "is-bad",
         Level::Warning => "is-warn",
@@ -20,7 +22,13 @@ pub(crate) fn shown(view: &View, problem: &Problem) -> Markup {
     html! {
         li class=(class) {
             (level_icon(problem.level()))
-            div { p { (text(view, problem.sentence.as_ref())) } p { (text(view, problem.detail.as_ref())) } }
+            div {
+                p { (text(view, problem.sentence.as_ref())) }
+                p {
+                    (text(view, problem.detail.as_ref()))
+                    @if needs_attention(problem) { " " a href=(runbook.path()) title=(runbook.title()) { "Runbook" } }
+                }
+            }
             div.row { (buttons(view, problem)) }
         }
     }
@@ -77,7 +85,7 @@ fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str
         }
         Reason::FunctionFails if problem.level() == Level::Error && !error.is_empty() => (
             bulk_link::for_runs(view, function_id, "replay", &with_error.with("status", "Failed")),
-            "Replay all…",
+            "Rerun all…",
         ),
         Reason::Paused if !function_id.is_empty() => {
             (view.link(["functions", function_id, "resume"]), "Resume…")
@@ -86,21 +94,38 @@ fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str
     })
 }
 
+/// Only the remedy is a button. The page behind "Why?" has all other actions.
 fn buttons(view: &View, problem: &Problem) -> Markup {
-    let texts = [&problem.sentence, &problem.detail].into_iter().flatten();
-    let links =
-        texts.flat_map(|text| &text.spans).filter_map(|span| span.link.as_ref()?.target.as_ref());
-    let deployment = links.into_iter().find_map(|target| match target {
-        Target::WorkerDeployment(name) => Some(view.link(["worker-deployments", name])),
-        _ => None,
-    });
-    let runbook = Runbook::for_listed(problem);
+    let markable =
+        problem.error_key.as_ref().and_then(|key| Some((work_type::of_key(key)?, &key.error)));
     html! {
-        @if let Some(why) = explaining_page(view, problem) { a.btn href=(why) { "Why?" } }
-        @if let Some(deployment) = deployment { a.btn href=(deployment) { "Its builds" } }
+        @if let Some((work, error)) = markable { (work_type::mark_link(view, work, error)) }
         @if let Some((address, words)) = action_on_all(view, problem) { a.btn href=(address) { (words) } }
-        @if needs_attention(problem) { a.btn href=(runbook.path()) title=(runbook.title()) { "Runbook" } }
+        @if let Some(why) = explaining_page(view, problem) { a href=(why) { "Why?" } }
     }
+}
+
+/// Whether an action is for the subject of this page, whose title has the same button.
+fn is_beside_title(view: &View, action: &Action) -> bool {
+    let job = action.job.clone().unwrap_or_default();
+    let page = match action.kind() {
+        ActionKind::RetryJob | ActionKind::PromoteJob => {
+            view.link(["job-queues", &job.queue, "jobs", &job.id])
+        }
+        ActionKind::ResumeJobQueue => view.link(["job-queues", &job.queue]),
+        ActionKind::ResumeFunction => view.link(["functions", &action.name]),
+        ActionKind::RerunFunction | ActionKind::CancelFunctionRun => {
+            view.link(["function-runs", &action.name])
+        }
+        _ => return false,
+    };
+    view.address.split('?').next() == Some(&page)
+}
+
+/// The [`action_button`] of each next step.
+pub(crate) fn action_buttons(view: &View, explained: &Explanation) -> Vec<Markup> {
+    let actions = explained.next_steps.iter().map(|step| step.action.as_ref());
+    actions.map(|action| action.map(|it| action_button(view, it)).unwrap_or_default()).collect()
 }
 
 /// The button for an action on a job, a job queue, a function or a run of one. Nothing for other actions.
@@ -114,12 +139,13 @@ pub(crate) fn action_button(view: &View, action: &Action) -> Markup {
         ]))
     };
     let (address, words) = match action.kind() {
+        _ if is_beside_title(view, action) => return html! {},
         ActionKind::RetryJob => (change("retry", &job.id), "Retry job…"),
         ActionKind::PromoteJob => (change("promote", &job.id), "Promote…"),
         ActionKind::ResumeJobQueue => (change("resume", ""), "Resume queue…"),
         ActionKind::RetryFailedJobs => (
             bulk_link::for_jobs(view, &job.queue, "retry-all", &Values::of([("error", name)])),
-            "Retry these jobs…",
+            "Retry all…",
         ),
         ActionKind::ResumeFunction => {
             (view.link(["functions", name, "resume"]), "Resume function…")

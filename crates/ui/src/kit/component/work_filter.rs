@@ -84,27 +84,27 @@ pub(crate) fn form(view: &View, path: &str, values: &Values, keep: &[&str]) -> M
     let timeless = only(&|name| keep.contains(&name) || NAMES.contains(&name));
     let timeless = timeless.without(&["after", "before"]);
     let field = |name, label, example| field(view, values, name, label, example);
+    let is_set = |name: &&str| !values.get(name).is_empty();
     html! {
-        form.flow role="search" aria-label="Filter" action=(path) {
-            div.filters {
-                (field("q", "Text", "in the id, error or data"))
-                (field("name", "Name", "of the job or event"))
-                (field("error", "Error", "a part of it"))
-                (field("id", "Id", "a part of it"))
-                (field("after", "From", "2 hours ago"))
-                (field("before", "Until", "2026-03-17 14:00"))
-            }
-            div.row {
-                button.btn { "Find" }
+        form.search role="search" aria-label="Filter" action=(path) {
+            input id="filter-q" name="q" value=(values.raw("q")) aria-label="Text" placeholder="Id, error or data" autocomplete="off";
+            button.btn { "Find" }
+            @if NAMES.iter().any(is_set) { a.btn.bare href=(kept.after(path)) { "Clear the filter" } }
+            details open[NAMES[1..].iter().any(is_set)] {
+                summary { "More filters" }
+                div.filters {
+                    (field("name", "Name", "of the job or event"))
+                    (field("error", "Error", "a part of it"))
+                    (field("id", "Id", "a part of it"))
+                    (field("after", "From", "2 hours ago"))
+                    (field("before", "Until", "2026-03-17 14:00"))
+                }
                 span.seg role="group" aria-label="Time" {
                     @for (label, after, before) in SPANS {
                         @let is_chosen = (values.get("after"), values.get("before")) == (after, before);
                         a href=(timeless.clone().with("after", after).with("before", before).after(path))
                             aria-current=[is_chosen.then_some("true")] { (label) }
                     }
-                }
-                @if NAMES.into_iter().any(|name| !values.get(name).is_empty()) {
-                    a.btn.bare href=(kept.after(path)) { "Clear the filter" }
                 }
             }
             (hidden(kept.pairs()))

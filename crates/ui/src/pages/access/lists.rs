@@ -53,7 +53,7 @@ pub(super) async fn keys(view: View) -> Result<Response, Failure> {
             (none("No API keys yet", "Workers, clients and scripts send a key with each call."))
         } @else {
             table.cards {
-                thead { tr { th { "Key" } th { "Roles" } th { "Expires" } th { "Last used" } th { "Created" } th {} } }
+                thead { tr { th { "Key" } th { "Roles" } th { "Expires" } th { "Last used" } th { "Created" } th { span.sr { "Action" } } } }
                 tbody {
                     @for key in &keys {
                         tr {

@@ -142,7 +142,7 @@ pub(super) async fn delete_form(view: View, typed: Typed) -> Result<Response, Fa
         h1 { (verb) " " span.id { (name) } "?" }
         p.note.is-bad { (effect) @if is_own { " " b { "You are signed in with it." } } }
         (typed.problem())
-        p { "It has " (role::grants(&principal.grants)) ". What it has started goes on." }
+        p { "It has " (role::grants(&principal.grants)) ". What it has started continues." }
         (facts(&view, &principal))
         form method="post" { (buttons("kill", verb, &address(name))) }
     };

@@ -37,7 +37,7 @@ pub(super) async fn list(view: View) -> Result<Response, Failure> {
             (none("No roles yet", "A role lets somebody read or change a namespace."))
         } @else {
             table.cards {
-                thead { tr { th { "Namespace" } th { "Principal" } th { "Role" } th {} } }
+                thead { tr { th { "Namespace" } th { "Principal" } th { "Role" } th { span.sr { "Action" } } } }
                 tbody {
                     @for (name, grant) in by_namespace.values().flatten() {
                         tr {

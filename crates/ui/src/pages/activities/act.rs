@@ -38,7 +38,7 @@ fn effect(action: Action) -> &'static str {
             "A new run with the same id, data and options begins. The result of this run stays."
         }
         Action::Pause => {
-            "No new attempt begins until it is unpaused. An attempt that runs now is not stopped."
+            "No new attempt begins until it is resumed. An attempt that runs now is not stopped."
         }
         Action::Unpause => "It continues with its next attempt.",
         Action::Cancel => {

@@ -4,6 +4,7 @@ use crate::kit::account::WRITE;
 use crate::kit::api::Failure;
 use crate::kit::component::execution_failure::{causes, message};
 use crate::kit::component::form::Typed;
+use crate::kit::component::markdown;
 use crate::kit::component::payload::{self, Room, empty_figure, figures};
 use crate::kit::component::{copy, name, st, why};
 use crate::kit::payloads::AnyMessage;
@@ -106,6 +107,7 @@ pub(super) async fn show(
             (st(&style, style.word))
             @if view.may(WRITE) { span.row.end { (actions(&address, &info)) } }
         }
+        (markdown::summary(info.user_metadata.as_ref()))
         (typed.problem())
         @if let Ok(action) = Action::read(typed.get("act")) { (confirmation(&address, action, &info, typed)) }
         @if let Some(explanation) = &explanation { (why(view, explanation, &[], Runbook::for_activity(explanation))) }
@@ -179,10 +181,10 @@ fn download(found: &DescribeActivityExecutionResponse, typed: &Typed) -> Result<
 fn facts(view: &View, info: &ActivityExecutionInfo) -> Markup {
     let policy = info.retry_policy.clone().unwrap_or_default();
     let spans = [
-        ("May take", &info.schedule_to_close_timeout),
-        ("Each attempt", &info.start_to_close_timeout),
-        ("May wait for a worker", &info.schedule_to_start_timeout),
-        ("Heartbeat at least every", &info.heartbeat_timeout),
+        ("Total timeout", &info.schedule_to_close_timeout),
+        ("Attempt timeout", &info.start_to_close_timeout),
+        ("Schedule-to-start timeout", &info.schedule_to_start_timeout),
+        ("Heartbeat timeout", &info.heartbeat_timeout),
     ];
     let added = time(info.schedule_time.as_ref());
     let is_open = info.status() == ActivityExecutionStatus::Running;

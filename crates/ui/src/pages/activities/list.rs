@@ -180,7 +180,7 @@ fn table(
                 thead {
                     tr {
                         th { input type="checkbox" aria-label="Select all on this page" data-select-all; }
-                        th { "State" } th { "Activity" } th { "What to know" } th.r { "When" } th {}
+                        th { "State" } th { "Activity" } th { "Details" } th.r { "When" } th { span.sr { "Action" } }
                     }
                 }
                 tbody id="rows" data-live {

@@ -84,9 +84,9 @@ pub(super) async fn form(view: View, mut typed: Typed) -> Response {
             }
             (typed.arguments(&[]))
             div.cols {
-                (typed.text("minutes", "Minutes that an attempt may take", "Then it counts as failed."))
+                (typed.text("minutes", "Timeout per attempt, in minutes", "Then it counts as failed."))
                 (typed.text("attempts", "Attempts", "Left empty, it is retried until it succeeds."))
-                (typed.text("delay", "Minutes until it starts", "Left empty, it starts at once."))
+                (typed.text("delay", "Start delay, in minutes", "Left empty, it starts at once."))
             }
             (buttons("", "Start the activity", &view.link(["activities"])))
         }

@@ -142,7 +142,7 @@ impl List<'_> {
                     tbody id="rows" { @for entry in &found.entries { (self.row(entry)) } }
                 }
             } @else if has_older {
-                (none("No entry matches so far", "The search has not reached the oldest entry. “Older” goes on with it."))
+                (none("No entry matches so far", "The search has not reached the oldest entry. “Older” continues with it."))
             } @else if is_later_page {
                 (none("No older entries", "This is the end of the log."))
             } @else if self.is_filtered() {

@@ -36,8 +36,8 @@ pub(super) fn effect(action: Action, about: &str) -> (&'static str, &'static str
         }
         Action::Pause => (
             "",
-            "Their code does not continue until they are unpaused. Activities that run now are not stopped, and \
-             timeouts go on.",
+            "Their code does not continue until they are resumed. Activities that run now are not stopped, and \
+             timeouts continue.",
         ),
         Action::Unpause => (
             "",
@@ -51,7 +51,7 @@ pub(super) fn effect(action: Action, about: &str) -> (&'static str, &'static str
         Action::Cancel => ("", "Their code is asked to stop, and can clean up before it does."),
         Action::Reset => (
             "What came after is repeated.",
-            " Each workflow gets a new run that begins with a copy of its history. The present run ends. What \
+            " Each workflow gets a new run that begins with a copy of its history. The current run ends. What \
              activities have done outside is not undone.",
         ),
         Action::Terminate if about == ACTIVITIES => (

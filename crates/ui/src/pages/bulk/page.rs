@@ -374,7 +374,7 @@ fn own_fields(typed: &Typed, action: Action) -> Markup {
                     legend { "Continue from" }
                     label.opt {
                         input type="radio" name="target" value="last" checked[!first];
-                        span { "the last decision of their code" }
+                        span { "the last workflow task" }
                         small { "Repeats what came after it, such as a failed last step." }
                     }
                     label.opt {

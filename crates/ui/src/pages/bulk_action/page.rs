@@ -146,8 +146,8 @@ async fn show(view: &View, asked: &Asked, typed: &Typed) -> Result<Response, Fai
             (backlogs)
             @if let Some(count) = preview.as_ref().map(|it| it.left_out_count).filter(|count| *count > 0) {
                 p id="left-out" {
-                    "This leaves out " (counted(count, "run")) " whose work another run repeats. "
-                    a href=(asked.pinned(&action).with("force", "1").after(&path)) { "Leave out none" }
+                    "This leaves out " (counted(count, "run")) " whose work a rerun has taken over. "
+                    a href=(asked.pinned(&action).with("force", "1").after(&path)) { "Include all" }
                 }
             }
             @match (&preview, &more) {
@@ -201,7 +201,7 @@ fn counting(
                 progress value=(progress.examined) max=(progress.total) aria-label="Counting" {}
             }
             p.soft { (work_filter::looked_at(view, &progress, noun)) }
-            p.row { a.btn href=(more) { "Go on counting" } }
+            p.row { a.btn href=(more) { "Continue counting" } }
         }
     }
 }

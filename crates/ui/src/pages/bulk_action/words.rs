@@ -25,7 +25,7 @@ pub(crate) fn title(action: &BulkAction, count: Option<i64>) -> String {
         Verb::Promote => "Promote",
         Verb::Remove => "Remove",
         Verb::Cancel => "Cancel",
-        Verb::Replay => "Replay",
+        Verb::Replay => "Rerun",
     };
     let noun = noun(action);
     format!("{verb} {}", count.map_or_else(|| format!("{noun}s"), |count| counted(count, noun)))
@@ -41,7 +41,7 @@ pub(super) fn effect(action: &BulkAction) -> &'static str {
         Verb::Unspecified => "",
         Verb::Retry => "Each of them waits for a worker again, and gets one more attempt.",
         Verb::Promote => {
-            "Each of them waits for a worker at once, also the next job of a scheduler."
+            "Each of them waits for a worker at once, including the next job of a scheduler."
         }
         Verb::Remove => {
             "Each of them is removed with its data and its log. Its children stay, and so does the next job of a scheduler."
@@ -53,7 +53,7 @@ pub(super) fn effect(action: &BulkAction) -> &'static str {
             "For each of them, a new run gets the same events. The old run stays as it is."
         }
         Verb::Replay => {
-            "For each of them, a new run gets the same events, also if it was replayed before. The old run stays as it is."
+            "For each of them, a new run gets the same events, even if it was rerun before. The old run stays as it is."
         }
     }
 }

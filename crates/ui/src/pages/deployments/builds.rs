@@ -177,7 +177,7 @@ pub(crate) fn table(view: &View, builds: &[Build], actions: Actions) -> Markup {
             thead {
                 tr {
                     th { "Deployment" } th { "Build" } th { "Share of new workflows" } th.r { "Running" } th { "State" }
-                    @if actions != Actions::None { th {} }
+                    @if actions != Actions::None { th { span.sr { "Action" } } }
                 }
             }
             tbody {

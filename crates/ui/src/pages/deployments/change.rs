@@ -68,7 +68,7 @@ pub(super) async fn show(view: View, mut typed: Typed) -> Result<Response, Failu
         (typed.problem())
         div.cols.main {
             section {
-                div.head { h2 { "Builds at present" } " " span.soft { "nothing has been changed yet" } }
+                div.head { h2 { "Current builds" } " " span.soft { "nothing has been changed yet" } }
                 (table(view, &builds, Actions::None))
             }
             form.box.flow method="post" {
@@ -102,14 +102,14 @@ fn fields(action: Action, typed: &Typed) -> Markup {
     let queues = "Otherwise the server refuses a build that does not poll all task queues of the current one.";
     html! {
         @match action {
-            Action::MakeCurrent => (typed.tick("ignore-queues", "Also if task queues lose their workers", queues)),
+            Action::MakeCurrent => (typed.tick("ignore-queues", "Even if task queues lose their workers", queues)),
             Action::Ramp => {
                 (typed.text("percentage", "Share of new workflows, in percent", "0 to 100. Empty ends the ramp."))
-                (typed.tick("ignore-queues", "Also if task queues lose their workers", queues))
+                (typed.tick("ignore-queues", "Even if task queues lose their workers", queues))
             },
             Action::Remove => (typed.tick(
                 "skip-drainage",
-                "Also if workflows still need it",
+                "Even if workflows still need it",
                 "They wait until a worker of this build starts again.",
             )),
             Action::Delete => p.soft { "This cannot be undone." },

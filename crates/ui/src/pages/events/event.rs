@@ -45,7 +45,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         }
         div.row {
             h1 { (name::shown(&event.name, 200)) " " span.id.soft { (event.id) } " " (copy(&event.id, "event id")) }
-            span.row.end { a.btn href={ (events) "/send?like=" (event.id) } { "Send it again…" } }
+            span.row.end { a.btn href={ (events) "/send?like=" (event.id) } { "Resend…" } }
         }
         p.soft {
             "Received " @if let Some(time) = time(event.receive_time.as_ref()) { (view.when(time)) }
@@ -69,7 +69,7 @@ fn unknown_fields(event: &Event) -> Markup {
                 (coloured_icon("s-stuck", "is-warn")) (if is_one { " It has an unknown field: " } else { " It has unknown fields: " })
                 @for (index, field) in event.unknown_fields.iter().enumerate() { @if index > 0 { ", " } code { (name::shown(field, 100)) } }
                 (if is_one { ". The server keeps it" } else { ". The server keeps them" })
-                ", but functions and rules expect their input in " code { "data" } ", in small letters."
+                ", but functions and rules expect their input in " code { "data" } ", in lowercase."
             }
         }
     }

@@ -82,7 +82,7 @@ fn form(path: &str, typed: &Typed) -> Markup {
             input.code id="ef" name="q" size="44" value=(typed.get("q")) autocomplete="off" placeholder="Any text or id, or event.data.order == 48339";
             (time("after", "After", "1 hour ago"))
             (time("before", "Before", "yesterday"))
-            label { input type="checkbox" name="all" checked[typed.has("all")]; " Also those of the server" }
+            label { input type="checkbox" name="all" checked[typed.has("all")]; " Include system events" }
             button.btn.go { "Find" }
         }
     }

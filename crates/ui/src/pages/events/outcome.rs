@@ -28,7 +28,7 @@ pub(super) fn first(view: &View, event: &Event) -> Markup {
 fn rest(event: &Event, shown: usize) -> Markup {
     html! {
         @if event.is_pending {
-            span.soft { "The server still looks for receivers." }
+            span.soft { "The server is still matching it to functions." }
         } @else if event.outcomes.is_empty() {
             span.soft { "Nothing was listening for it when it arrived." }
         } @else if event.has_more_outcomes || event.outcomes.len() > shown {

@@ -112,7 +112,7 @@ pub(super) async fn confirm(view: View, typed: Typed) -> Response {
         form.box.flow method="post" action={ (back) "/delete" } {
             (typed.problem())
             (typed.hidden(&["name"]))
-            p { "New events no longer reach workflows by this rule. Workflows that it has started go on." }
+            p { "New events no longer reach workflows by this rule. Workflows that it has started continue." }
             (buttons("kill", "Delete", &back))
         }
     };

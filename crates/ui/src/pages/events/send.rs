@@ -30,7 +30,7 @@ pub(super) async fn form(view: View, values: Values) -> Result<Response, Failure
 async fn show(view: &View, typed: &Typed) -> Response {
     let (events, function) = (view.link(["events"]), typed.get("function"));
     let main = html! {
-        h1 { @if function.is_empty() { "Send an event" } @else { "Run " (name::shown(function, 200)) } }
+        h1 { @if function.is_empty() { "Send an event" } @else { "Invoke " (name::shown(function, 200)) } }
         form.box.flow method="post" action={ (events) "/send" } {
             (typed.problem())
             (once(typed))

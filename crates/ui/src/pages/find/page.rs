@@ -125,7 +125,7 @@ fn nothing(values: &Values, answer: &FindWorkResponse) -> Markup {
         }
         (true, false) => none(
             "No id has this text",
-            "Work that has ended is deleted after some time. Other namespaces were not searched.",
+            "Work that has ended is deleted after the retention period. Other namespaces were not searched.",
         ),
     }
 }

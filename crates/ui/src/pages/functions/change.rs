@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::kit::component::form::{Typed, buttons, once, request_id};
 use crate::kit::component::name;
+use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::counted;
 use axum::response::{IntoResponse, Redirect, Response};
@@ -16,7 +17,7 @@ use proto::steadfast::api::v1::{
 use super::{list, run, step};
 use crate::frame::{Page, Place};
 
-/// How long "Run again" waits for the new run. That includes a commit, and perhaps the move of a shard.
+/// How long "Rerun" waits for the new run. That includes a commit, and perhaps the move of a shard.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A form about the run or the function in the address, which it is also sent to.
@@ -62,7 +63,8 @@ pub(super) async fn cancel(view: View, mut typed: Typed) -> Response {
 pub(super) async fn confirm_rerun(view: View, typed: Typed) -> Response {
     /// The choice has the last steps, and the one that a link has chosen.
     const CHOICES_MAX: usize = 200;
-    let steps = step::all(&run::read(&view, &view.part(3)).await.unwrap_or_default());
+    let run = run::read(&view, &view.part(3)).await.unwrap_or_default();
+    let steps = step::all(&run);
     let is_offered = |(number, step): &(usize, &FunctionStep)| {
         !step.id.is_empty() && (number + CHOICES_MAX > steps.len() || step.id == typed.raw("step"))
     };
@@ -71,11 +73,15 @@ pub(super) async fn confirm_rerun(view: View, typed: Typed) -> Response {
     });
     let choices = [(String::new(), "The beginning".to_owned())].into_iter().chain(choices);
     let body = html! {
-        p { "A new run gets the same events. " b { "All steps from the chosen one on run again" } ", also those that have succeeded. This run stays as it is." }
+        p { "A new run gets the same events. " b { "All steps from the chosen one on run again" } ", including those that have succeeded. This run stays as it is." }
         (once(&typed))
-        (typed.choice("step", "Begin at", choices, "The new run keeps the results of the steps that had ended before."))
+        (typed.choice("step", "Start from", choices, "The new run keeps the results of the steps that had ended before."))
+        @if let [event] = &run.event_ids[..] {
+            @let form = Values::of([("like", &**event), ("function", &run.function_id)]).after(&view.link(["events", "send"]));
+            p { "If the event's data was wrong, " a href=(form) { "edit the event and invoke the function" } " instead." }
+        }
     };
-    confirmation(&view, &typed, "Run again", "", body).await
+    confirmation(&view, &typed, "Rerun", "", body).await
 }
 
 pub(super) async fn rerun(view: View, mut typed: Typed) -> Response {
@@ -141,8 +147,8 @@ async fn function(view: &View) -> Function {
 pub(super) async fn confirm_pause(view: View, typed: Typed) -> Response {
     let open = counted(function(&view).await.running_count, "open run");
     let body = html! {
-        p { "Events and invocations that would start it wait until you resume it. " b { "None is lost." } " Of the times of a cron, the first one waits." }
-        p { "It has " (open) ". Open runs go on; cancel them if they should not." }
+        p { "Events and invocations that would start it wait until you resume it. " b { "None is lost." } " The first missed cron run starts when you resume. The others are skipped." }
+        p { "It has " (open) ". Open runs continue; cancel them if they should not." }
         (typed.text("reason", "Reason", "The function's page and the audit log show it."))
     };
     confirmation(&view, &typed, "Pause", "", body).await

@@ -12,17 +12,16 @@ use serde_json::value::RawValue;
 
 use crate::pages::find;
 
-/// What a page shows of all results together, and of one result or stack trace, until somebody asks for the whole of it.
+/// What a page shows of all results together, and of one stack trace.
 const PAGE_BYTES: usize = 40_000;
 const PART_BYTES: usize = 4_000;
 const MESSAGE_CHARACTERS: usize = 1000;
 const CAUSES_MAX: usize = 5;
 const ID_BYTES_MAX: usize = 200;
 
-/// Shows the parts of one page. Each has a key, by which the parameters `download` and `whole` name it.
+/// Shows the parts of one page. Each has a key, by which the parameter `download` names it.
 pub(super) struct Data<'d> {
     path: &'d str,
-    values: &'d Values,
     room: Room,
 }
 
@@ -36,22 +35,13 @@ pub(super) fn unwrapped(result: &str) -> &str {
 }
 
 impl<'d> Data<'d> {
-    pub(super) fn new(path: &'d str, values: &'d Values) -> Self {
-        Self { path, values, room: Room::new(PAGE_BYTES) }
+    pub(super) fn new(path: &'d str) -> Self {
+        Self { path, room: Room::new(PAGE_BYTES) }
     }
 
-    /// `anchor` is the id of the element that it is in.
-    pub(super) fn figure(&self, title: &str, key: &str, anchor: &str, json: &str) -> Markup {
+    pub(super) fn figure(&self, title: &str, key: &str, json: &str) -> Markup {
         let download = Values::of([("download", key)]).after(self.path);
-        if self.values.raw("whole") == key {
-            return html! { figure { figcaption { b { (title) } " " a href=(download) download { "Download" } } pre.whole { (json) } } };
-        }
-        let payload = payload::json(json);
-        let bytes = self.room.take(PART_BYTES, &payload);
-        html! {
-            (payload::figures(title, &[payload], &download, &Room::new(bytes)))
-            @if json.len() > bytes { p { a href=(self.values.changed(&[("whole", key)], anchor)) { "Show all of it" } } }
-        }
+        payload::figures(title, &[payload::json(json)], &download, &self.room)
     }
 
     /// An error as the SDKs write it, with its causes. `is_open`: whether its stack trace shows at once.
@@ -129,7 +119,7 @@ pub(crate) async fn mentioned(view: &View, texts: Vec<&str>, own: &[&str]) -> Ma
     let links = find::linked_by_keys(view, ids).await;
     html! {
         @if !links.is_empty() {
-            p id="mentioned" { span.soft { "Named in its data: " } @for (index, (_, link)) in links.iter().enumerate() { @if index > 0 { ", " } (link) } }
+            p id="mentioned" { span.soft { "Mentioned in its data: " } @for (index, (_, link)) in links.iter().enumerate() { @if index > 0 { ", " } (link) } }
         }
     }
 }
@@ -149,7 +139,7 @@ mod tests {
     #[test]
     fn an_error_has_its_lines_and_its_cause_as_text() {
         let error = r#"{"name":"E","message":"<b>","stack":"E: x\n  at pay","cause":{"message":"refused"}}"#;
-        let shown = Data::new("/", &Values::default()).error(error, true).into_string();
+        let shown = Data::new("/").error(error, true).into_string();
         assert!(
             shown.contains("E: x\n  at pay")
                 && shown.contains("refused")

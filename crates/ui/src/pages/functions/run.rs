@@ -1,7 +1,7 @@
 //! One run of a function: why it does not progress, its steps, and its result.
 
 use crate::kit::api::Failure;
-use crate::kit::component::problem::action_button;
+use crate::kit::component::problem::action_buttons;
 use crate::kit::component::{copy, name, payload, st, style, why};
 use crate::kit::values::Values;
 use crate::kit::view::View;
@@ -10,8 +10,8 @@ use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::function_step::Kind;
 use proto::steadfast::api::v1::{
-    DescribeFunctionRunRequest, ExplainExecutionRequest, Explanation, FunctionRun,
-    FunctionRunStatus, StreamAddress,
+    DescribeFunctionRunRequest, ExplainExecutionRequest, FunctionRun, FunctionRunStatus,
+    StreamAddress,
 };
 use runbooks::Runbook;
 
@@ -32,14 +32,6 @@ pub(super) async fn read(view: &View, id: &str) -> Result<FunctionRun, Failure> 
         function_run_id: id.to_owned(),
     };
     Ok(view.call(request).await?.run.unwrap_or_default())
-}
-
-/// The explanation of a function or a run, with the buttons for its next steps.
-pub(super) fn answer(view: &View, explained: &Explanation) -> Markup {
-    let buttons = explained.next_steps.iter().map(
-        |step| html! { @if let Some(action) = &step.action { (action_button(view, action)) } },
-    );
-    why(view, explained, &Vec::from_iter(buttons), Runbook::for_function(explained))
 }
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
@@ -65,7 +57,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         .as_ref()
         .map_or(style_of(run.status(), run.is_stuck), |why| style(why.condition()));
     let path = view.link(["function-runs", &id]);
-    let data = Data::new(&path, &values);
+    let data = Data::new(&path);
     // These come first for the room on the page.
     let end = end(&data, &run);
     let main = html! {
@@ -83,10 +75,10 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
                 " " (st(&style, style.word))
                 span.row.end {
                     @if run.status() == FunctionRunStatus::Running { a.btn href={ (path) "/cancel" } { "Cancel…" } }
-                    @if !run.is_endpoint { a.btn href={ (path) "/rerun" } { "Run again…" } }
+                    @if !run.is_endpoint { a.btn href={ (path) "/rerun" } { "Rerun…" } }
                 }
             }
-            @if let Some(explained) = &explained { (answer(&view, explained)) }
+            @if let Some(explained) = &explained { (why(&view, explained, &action_buttons(&view, explained), Runbook::for_function(explained))) }
             (facts(&view, &run))
             (mentions)
             (streams.section(&view))
@@ -123,14 +115,14 @@ fn end(data: &Data<'_>, run: &FunctionRun) -> Markup {
         section.flow id="data" {
             @match run.status() {
                 FunctionRunStatus::Unspecified | FunctionRunStatus::Running => {},
-                FunctionRunStatus::Completed => (data.figure("Result", "Result", "data", &run.output_json)),
+                FunctionRunStatus::Completed => (data.figure("Result", "Result", &run.output_json)),
                 FunctionRunStatus::Failed | FunctionRunStatus::Canceled => {
                     h2 { "Error" }
                     (data.error(&run.output_json, true))
                     p { a href="?download=Error" download { "Download the error as JSON" } }
                 }
             }
-            (data.figure("Events", "Events", "data", &run.events_json))
+            (data.figure("Events", "Events", &run.events_json))
         }
     }
 }
@@ -146,7 +138,7 @@ fn facts(view: &View, run: &FunctionRun) -> Markup {
             @for (what, moment) in moments {
                 @if let Some(moment) = time(moment.as_ref()) { (what) " " (view.when(moment)) ". " }
             }
-            @if !run.rerun_of.is_empty() { "It repeats the run " a.id href=(view.link(["function-runs", &run.rerun_of])) { (run.rerun_of) } ". " }
+            @if !run.rerun_of.is_empty() { "It is a rerun of " a.id href=(view.link(["function-runs", &run.rerun_of])) { (run.rerun_of) } ". " }
             @if !run.event_ids.is_empty() {
                 "Started by " (counted(run.event_ids.len() as i64, "event")) ", " (name::shown(&run.event_name, 100)) ":"
                 @for id in run.event_ids.iter().take(EVENTS_MAX) { " " a.id href=(view.link(["events", id])) { (id) } }

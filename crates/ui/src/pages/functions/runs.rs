@@ -162,7 +162,7 @@ impl<'r> Runs<'r> {
             true => none("No run matches", html! { a href=(self.path) { "Show all runs" } }),
             false => none(
                 "No such runs",
-                "The server keeps a run that has ended for as long as the namespace says.",
+                "Finished runs are deleted after the retention period of the namespace.",
             ),
         }
     }

@@ -99,7 +99,7 @@ pub(super) fn detail(
         } @else if step.has_failed {
             (data.error(result, true))
         }
-        @if !result.is_empty() && !step.has_failed && step.kind() != Kind::Sleep { (data.figure("Result", &step.id, &anchor(step), result)) }
+        @if !result.is_empty() && !step.has_failed && step.kind() != Kind::Sleep { (data.figure("Result", &step.id, result)) }
         @if !run.is_endpoint && !step.id.is_empty() { p.row { a.btn href=(rerun) { "Rerun from this step…" } } }
     }
 }
@@ -111,7 +111,7 @@ fn purpose(view: &View, step: &FunctionStep) -> Markup {
         Kind::WaitForEvent if step.source_id.is_empty() => {
             ("Waits for", Values::of([("name", &*step.target)]).after(&view.link(["events"])))
         }
-        Kind::WaitForEvent => ("Has got", view.link(["events", &step.source_id])),
+        Kind::WaitForEvent => ("Received", view.link(["events", &step.source_id])),
         Kind::WaitForSignal => ("Waits for the signal", String::new()),
         Kind::Invoke if !step.source_id.is_empty() => {
             ("Invokes", view.link(["function-runs", &step.source_id]))

@@ -26,7 +26,7 @@ async fn show(view: &View, typed: &Typed) -> Response {
             (once(typed))
             (typed.text("name", "Name", ""))
             (typed.area("data", "Data", 6, "Any JSON."))
-            (typed.digits("attempts", "Attempts", "Without a number, it has one."))
+            (typed.digits("attempts", "Attempts", "The default is 1."))
             (typed.text("delay", "Delay", "Such as 10 min."))
             (buttons("", "Add", &back))
         }

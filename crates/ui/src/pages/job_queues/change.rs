@@ -61,12 +61,12 @@ impl Change {
             Self::Retry => ("retry", "Retry", "A failed job waits for a worker again, and gets one more attempt."),
             Self::Promote => ("promote", "Promote", "A delayed job waits for a worker at once."),
             Self::Remove => ("remove", "Remove", "A job is removed with its data, its log and its children. This cannot be undone."),
-            Self::Terminate => ("terminate", "Terminate", "An active job fails for good, and keeps its log. Its worker loses the lock, but may go on until it notices that."),
-            Self::EditData => ("change-data", "Change the data", "The next attempt gets the new data. An attempt that runs now keeps the old data."),
+            Self::Terminate => ("terminate", "Terminate", "An active job fails permanently, and keeps its log. Its worker loses the lock, but may continue until it notices that."),
+            Self::EditData => ("change-data", "Edit data", "The next attempt gets the new data. An attempt that runs now keeps the old data."),
             Self::RemoveScheduler => ("remove-scheduler", "Remove the scheduler", "It adds no further job, and its delayed job is removed. An app that upserts it brings it back."),
-            Self::PauseGroup => ("pause-group", "Pause the group", "No job of the group begins until somebody resumes it. Its active jobs and the other groups go on."),
+            Self::PauseGroup => ("pause-group", "Pause the group", "No job of the group begins until somebody resumes it. Its active jobs and the other groups continue."),
             Self::ResumeGroup => ("resume-group", "Resume the group", "Workers take its jobs again."),
-            Self::Pause => ("pause", "Pause", "No job begins until somebody resumes the queue. Active jobs go on, and new ones can be added."),
+            Self::Pause => ("pause", "Pause", "No job begins until somebody resumes the queue. Active jobs continue, and new ones can be added."),
             Self::Resume => ("resume", "Resume", "Workers take jobs again."),
         }
     }

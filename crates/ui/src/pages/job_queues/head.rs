@@ -1,7 +1,6 @@
 //! What the pages of one queue share: its name, its actions, and the links between them.
 
-use crate::kit::component::problem::action_button;
-use crate::kit::component::{name, why};
+use crate::kit::component::name;
 use crate::kit::view::View;
 use crate::kit::words::number;
 use maud::{Markup, html};
@@ -41,19 +40,11 @@ pub(super) fn head(view: &View, queue: &Queue, workers: usize, current: &str) ->
     }
 }
 
-/// The explanation of a job or a queue.
-pub(super) fn answer(view: &View, explained: &Explanation, has_buttons: bool) -> Markup {
-    let steps = explained.next_steps.iter().filter(|_| has_buttons);
-    let buttons = steps
-        .map(|step| step.action.as_ref().map(|it| action_button(view, it)).unwrap_or_default());
+/// The runbook for the explanation of a job or a queue.
+pub(super) fn runbook(explained: &Explanation) -> Option<Runbook> {
     let is_troubled =
         matches!(explained.condition(), Condition::Stuck | Condition::Retrying | Condition::Failed);
     let refuses =
         Runbook::for_reason(explained.reason()).filter(|runbook| *runbook == Runbook::FullDisk);
-    why(
-        view,
-        explained,
-        &Vec::from_iter(buttons),
-        refuses.or(is_troubled.then_some(Runbook::StuckJobs)),
-    )
+    refuses.or(is_troubled.then_some(Runbook::StuckJobs))
 }

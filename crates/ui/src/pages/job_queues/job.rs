@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use crate::kit::api::Failure;
 use crate::kit::component::payload::{self, Room};
-use crate::kit::component::{condition, copy, name, st, workflow_address};
+use crate::kit::component::problem::action_buttons;
+use crate::kit::component::{condition, copy, name, st, why, workflow_address};
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{number, span_text};
@@ -21,8 +22,9 @@ use super::calls::{
 };
 use super::change::Change;
 use super::flow::Tree;
-use super::head::answer;
+use super::head::runbook;
 use super::log::excerpt;
+use super::progress;
 use super::state::{moment, style_of_job};
 use crate::frame::{Page, Place};
 use crate::pages::find;
@@ -57,12 +59,15 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         join5(explain(view, &id), excerpt(view, &job), tree, links, streams).await;
     let (logs, tree, links) = (logs?, tree?, links.unwrap_or_default());
     let (room, path) = (Room::new(DATA_BYTES), job_address(view, &name, &id));
+    let has_only_bar = job.progress.as_ref().is_some_and(|it| progress::is_only_percent(&it.text));
+    let parts = parts.into_iter().filter(|(title, _)| !has_only_bar || *title != "Progress");
     let main = html! {
         p.crumb { a href=(view.link(["job-queues"])) { "Job queues" } " / " a href=(queue_address(view)) { (name::shown(&name, 200)) } }
         div.flow id="job" data-live {
             (title(view, &job, explained.as_ref().map(Explanation::condition)))
             (facts(view, &job))
-            @if let Some(explained) = &explained { (answer(view, explained, true)) }
+            @if let Some(bar) = progress::bar(&job) { p.row { span.soft { "Progress" } (bar) } }
+            @if let Some(explained) = &explained { (why(view, explained, &action_buttons(view, explained), runbook(explained))) }
             (streams.section(view))
             @if let Some(tree) = &tree { (tree.shown(view)) }
             (attempts(view, &job))
@@ -70,7 +75,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
                 @for (title, part) in parts { (payload::figures(title, &[part], &format!("{path}?download={title}"), &room)) }
             }
             @if !links.is_empty() {
-                p.row id="mentioned" { span.soft { "Named in its data or result:" } @for (_, link) in &links { span { (link) } } }
+                p.row id="mentioned" { span.soft { "Mentioned in its data or result:" } @for (_, link) in &links { span { (link) } } }
             }
             (logs)
         }
@@ -129,7 +134,7 @@ fn facts(view: &View, job: &Job) -> Markup {
     };
     html! {
         dl.facts {
-            (time("Added", Some(job.added_at))) (time("Due", job.due_at)) (time("Last begun", job.started_at)) (time("Ended", job.finished_at))
+            (time("Added", Some(job.added_at))) (time("Due", job.due_at)) (time("Last started", job.started_at)) (time("Ended", job.finished_at))
             (fact("Attempts made", html! { (job.attempts_made) " of " (job.attempts.max(job.attempts_made).max(1)) }))
             @if let Some(backoff) = job.backoff.filter(|it| it.delay_ms > 0) {
                 (fact("Backoff", html! { (span_text(Duration::from_millis(backoff.delay_ms))) @if backoff.exponential { ", doubling" } }))

@@ -95,7 +95,7 @@ pub(super) fn table(view: &View, jobs: &[Job], is_search: bool) -> Markup {
             table.cards {
                 thead { tr {
                     th { input type="checkbox" aria-label="Select all on this page" data-select-all; }
-                    th { "State" } th { "Job" } th { "What to know" } th.r { "When" }
+                    th { "State" } th { "Job" } th { "Details" } th.r { "When" }
                 } }
                 tbody id="rows" data-live[!is_search] data-found[is_search] {
                     @for job in jobs {

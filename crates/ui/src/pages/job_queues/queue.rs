@@ -1,25 +1,25 @@
 //! One job queue: what is wrong with it, its errors, and its jobs by state and filter.
 
 use crate::kit::api::Failure;
-use crate::kit::component::count::ago;
-use crate::kit::component::{icon, name, none, work_filter};
+use crate::kit::component::problem::action_buttons;
+use crate::kit::component::{icon, none, trend, why_above_list, work_filter};
 use crate::kit::values::Values;
 use crate::kit::view::View;
-use crate::kit::words::{counted, number};
+use crate::kit::words::number;
 use axum::response::Response;
-use futures_util::future::join4;
+use futures_util::future::join5;
 use maud::{Markup, html};
+use proto::steadfast::api::v1::work_type::Name;
 use proto::steadfast::api::v1::{Reason, WorkFilter};
-use proto::steadfast::jobs::v1::{Errors, JobState, ListErrors, Queue};
+use proto::steadfast::jobs::v1::{JobState, Queue};
 
-use super::calls::{describe, explain, queue_address, queue_name, this_queue};
-use super::head::{answer, head};
+use super::calls::{describe, explain, queue_address, queue_name};
+use super::errors::ByError;
+use super::head::{head, runbook};
 use super::listed::{Listed, list, table};
-use super::state::{STATES, count_of, moment, signed, style_of};
+use super::state::{STATES, count_of, style_of};
 use crate::frame::{Page, Place};
 use crate::pages::bulk_action::for_jobs;
-
-const ERRORS_SHOWN: usize = 10;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
     let (view, path) = (&view, queue_address(&view));
@@ -32,11 +32,17 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         if is_readable { list(view, state, &filter, &values).await } else { Ok(Listed::default()) }
     };
     let shows_errors = state == Some(JobState::Failed) && !is_search && !values.has("cursor");
-    let errors = async { if shows_errors { read_errors(view).await.ok() } else { None } };
-    let (described, listed, explained, errors) =
-        join4(describe(view), listed, explain(view, ""), errors).await;
+    let errors = async { if shows_errors { ByError::read(view).await } else { None } };
+    let charts = trend::strip(view, Name::JobQueue(queue_name(view)));
+    let (described, listed, explained, errors, charts) =
+        join5(describe(view), listed, explain(view, ""), errors, charts).await;
     let ((queue, workers), listed) = (described?, listed?);
-    let hindrance = explained.filter(|why| why.reason() != Reason::NoJobWaits);
+    let hindrance = explained.filter(|why| match why.reason() {
+        Reason::NoJobWaits => false,
+        // The results of a search, or the table of errors, say the same.
+        Reason::JobsFailed => !is_search && !errors.as_ref().is_some_and(ByError::has_all_failures),
+        _ => true,
+    });
     let chosen = Values::of(
         values
             .pairs()
@@ -47,21 +53,21 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         (head(view, &queue, workers, ""))
         div id="hindrance" data-live hidden[hindrance.is_none()] {
             // Beside a search, each button is for what it has found.
-            @if let Some(hindrance) = &hindrance { (answer(view, hindrance, !is_search)) }
+            @if let Some(why) = &hindrance {
+                @let buttons = if is_search { Vec::new() } else { action_buttons(view, why) };
+                (why_above_list(view, why, &buttons, runbook(why)))
+            }
         }
+        (charts)
         (tabs(&path, &queue, state, &chosen))
-        @if let Some(errors) = &errors { (by_error(view, errors)) }
-        (work_filter::form(view, &path, &values, &["state"]))
-        @if is_readable {
-            (actions(view, &queue, state, &here, is_search))
-            (results(view, &listed, &here, is_search))
+        @if let Some(errors) = &errors { (errors.table(view)) }
+        div.toolbar {
+            (work_filter::form(view, &path, &values, &["state"]))
+            @if is_readable { (actions(view, &queue, state, &here, is_search)) }
         }
+        @if is_readable { (results(view, &listed, &here, is_search)) }
     };
     Ok(Page::new(Place::JobQueues, text::cut(&queue_name(view), 100), main).show(view).await)
-}
-
-async fn read_errors(view: &View) -> Result<Errors, Failure> {
-    this_queue(view).errors(ListErrors::default()).await
 }
 
 /// The links keep the filter. The counts are those of all jobs.
@@ -75,35 +81,6 @@ fn tabs(path: &str, queue: &Queue, current: Option<JobState>, filter: &Values) -
                     (icon(style.icon)) " " (style.word) " " (number(count_of(queue, state)))
                 }
             }
-        }
-    }
-}
-
-fn by_error(view: &View, errors: &Errors) -> Markup {
-    let (shown, rest) = errors.failed.split_at(errors.failed.len().min(ERRORS_SHOWN));
-    let all = signed(errors.failed.iter().map(|group| group.count).sum());
-    html! {
-        @if !shown.is_empty() {
-            table.cards id="errors" data-live {
-                caption { "By error" @if errors.has_more_failed { ", among the latest " (number(all)) } }
-                thead { tr { th.r { "Jobs" } th.subject { "Error" } th { "First" } th { "Last" } th { span.sr { "Action" } } } }
-                tbody {
-                    @for group in shown {
-                        @let these = Values::of([("state", "failed"), ("error", &*group.form)]);
-                        tr {
-                            td.r data-l="jobs" { b { (number(signed(group.count))) } }
-                            td.all {
-                                @if group.form.is_empty() { span.soft { "no error message" } }
-                                @else { a href=(these.after(&queue_address(view))) { (name::shown(&group.form, 300)) } }
-                            }
-                            td.nw data-l="first" { (ago(view, moment(group.first_at))) }
-                            td.nw data-l="last" { (ago(view, moment(group.last_at))) }
-                            td.r { @if !group.form.is_empty() { a.btn href=(for_jobs(view, &queue_name(view), "retry-all", &these)) { "Retry these…" } } }
-                        }
-                    }
-                }
-            }
-            @if !rest.is_empty() { p.soft { "And " (counted(signed(rest.len() as u64), "other error")) "." } }
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::kit::view::View;
 use crate::kit::words::{number, span_text};
 use axum::response::Response;
 use maud::{Markup, html};
-use proto::steadfast::api::v1::Condition;
+use proto::steadfast::api::v1::{Condition, RecurringKey, RecurringKind};
 use proto::steadfast::jobs::v1::{ListSchedulers, Outlook, Scheduler, Schedulers};
 
 use super::calls::{
@@ -19,6 +19,7 @@ use super::change::Change;
 use super::head::head;
 use super::state::{moment, signed};
 use crate::frame::{Page, Place};
+use crate::pages::schedules::action_address;
 
 const ROWS: u32 = 50;
 
@@ -37,7 +38,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let main = html! {
         (head(&view, &queue, workers, "schedulers"))
         @if schedulers.is_empty() {
-            (none(if id.is_some() { "No such scheduler" } else { "No schedulers" }, html! { "A scheduler adds a job again and again. BullMQ makes one with " code { "upsertJobScheduler" } "." }))
+            (none(if id.is_some() { "No such scheduler" } else { "No schedulers" }, html! { "A scheduler adds a job on a cron pattern or at an interval. BullMQ makes one with " code { "upsertJobScheduler" } "." }))
         } @else {
             table.cards {
                 thead { tr { th { "Scheduler" } th { "Job" } th { "When" } th { "Next" } th.r { "Jobs so far" } th { span.sr { "Action" } } } }
@@ -70,6 +71,10 @@ fn recurrence(scheduler: &Scheduler) -> String {
 }
 
 fn row(view: &View, scheduler: &Scheduler) -> Markup {
+    let key = RecurringKey {
+        job_queue: queue_name(view),
+        ..RecurringKey::new(RecurringKind::JobScheduler, &scheduler.id)
+    };
     html! {
         tr {
             td.all { a href=(scheduler_address(view, &scheduler.id)) { b { (name::shown(&scheduler.id, 200)) } } }
@@ -80,7 +85,10 @@ fn row(view: &View, scheduler: &Scheduler) -> Markup {
             }
             td.all { @if let Some(outlook) = &scheduler.outlook { (next(view, outlook)) } }
             td.r data-l="jobs" { (number(signed(scheduler.count))) @if let Some(limit) = scheduler.limit { " of " (number(signed(limit))) } }
-            td.r { (Change::RemoveScheduler.link(view, Some(&scheduler.id))) }
+            td.r.nw {
+                a.btn href=(action_address(view, &key, "run")) { "Run now…" } " "
+                (Change::RemoveScheduler.link(view, Some(&scheduler.id)))
+            }
         }
     }
 }

@@ -88,7 +88,9 @@ pub(super) fn detail(job: &Job) -> Markup {
         @match (job.state(), &job.error, &job.progress) {
             (JobState::Completed, ..) => {}
             (JobState::WaitingChildren, ..) => { "for " (counted(signed(job.children.unwrap_or_default().pending), "job")) }
-            (JobState::Active, _, Some(progress)) => code { (text::cut(&progress.text, 80)) },
+            (JobState::Active, _, Some(progress)) => {
+                @if let Some(bar) = super::progress::bar(job) { (bar) } @else { code { (text::cut(&progress.text, 80)) } }
+            }
             (_, Some(error), _) => {
                 span.c.(style_of_job(job).class) { (name::shown(error, 300)) }
                 span.soft { ", " (attempt(job, job.attempts_made)) }

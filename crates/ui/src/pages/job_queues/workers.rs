@@ -2,7 +2,8 @@
 
 use crate::kit::api::Failure;
 use crate::kit::component::count::{since, until};
-use crate::kit::component::{name, none};
+use crate::kit::component::problem::action_buttons;
+use crate::kit::component::{self, name, none};
 use crate::kit::view::View;
 use crate::kit::words::{counted, number};
 use axum::response::Response;
@@ -11,7 +12,7 @@ use proto::steadfast::api::v1::Reason;
 use proto::steadfast::jobs::v1::{Client, Clients, Job, JobState, Queue, Search};
 
 use super::calls::{explain, queue_address, queue_name, this_queue};
-use super::head::{answer, head};
+use super::head::{head, runbook};
 use super::listed::job_link;
 use super::state::{count_of, moment, rate, signed};
 use crate::frame::{Page, Place};
@@ -32,7 +33,7 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
     let main = html! {
         (head(&view, &queue, clients.worker_count(), "workers"))
         div.flow id="workers" data-live {
-            @if let Some(lack) = &lack { (answer(&view, lack, true)) }
+            @if let Some(lack) = &lack { (component::why(&view, lack, &action_buttons(&view, lack), runbook(lack))) }
             (facts(&queue, &clients))
             @if workers.is_empty() {
                 (none("No worker has announced itself", "BullMQ's workers do that every 10 seconds. A script shows only while it waits for a job, or has one."))
@@ -66,7 +67,7 @@ fn facts(queue: &Queue, clients: &Clients) -> Markup {
             div { dt { "Active" } dd { (counted(count_of(queue, JobState::Active), "job")) } }
             div { dt { "Concurrency limit" } dd { (settings.concurrency.map_or("none".to_owned(), |max| number(signed(max)))) } }
             div { dt { "Rate limit" } dd { (settings.rate_limit.map_or("none".to_owned(), rate)) } }
-            div { dt { "Readers of events" } dd { (readers) } }
+            div { dt { "Event listeners" } dd { (readers) } }
         }
     }
 }
@@ -94,7 +95,7 @@ fn connected(workers: &[&Client], active: &[Job]) -> Markup {
 fn jobs(view: &View, active: &[Job]) -> Markup {
     html! {
         table.cards {
-            thead { tr { th { "Job" } th { "Worker" } th.r { "Active for" } th.r { "Its lock ends" } } }
+            thead { tr { th { "Job" } th { "Worker" } th.r { "Active for" } th.r { "Lock expires" } } }
             tbody {
                 @for job in active {
                     @let end = moment(job.locked_until());

@@ -51,7 +51,7 @@ pub(super) fn table(view: &View, attributes: &Attributes) -> Markup {
         @if attributes.is_empty() { p.soft { "Only those that every namespace has." } }
         @else {
             table {
-                thead { tr { th { "Name" } th { "Type" } th {} } }
+                thead { tr { th { "Name" } th { "Type" } th { span.sr { "Action" } } } }
                 tbody {
                     @for (name, kind) in attributes {
                         @let remove = Values::of([("name", &name[..])]).after(&view.link(["settings", "remove-attribute"]));

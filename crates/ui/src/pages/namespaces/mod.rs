@@ -22,7 +22,7 @@ use crate::frame::{Page, Place};
 use crate::routes::Routes;
 
 const PAGE_SIZE: i32 = 100;
-const RETENTION: &str = "A shorter time reaches those that have already closed after a grace period. Running ones are always kept.";
+const RETENTION: &str = "A shorter retention also applies to workflows that have already closed, after a grace period. Running ones are always kept.";
 
 pub(crate) fn routes() -> Routes {
     let settings = "/namespaces/{namespace}/settings";
@@ -47,7 +47,7 @@ async fn list(view: View, typed: Typed) -> Result<Response, Failure> {
     let main = html! {
         div.row { h1 { "Namespaces" } span.row.end { a.btn href="/new-namespace" { "New namespace…" } } }
         table.cards {
-            thead { tr { th { "Namespace" } th { "Description" } th { "Owner" } th.r { "Keeps closed workflows" } th {} } }
+            thead { tr { th { "Namespace" } th { "Description" } th { "Owner" } th.r { "Retention" } th { span.sr { "Action" } } } }
             tbody { @for namespace in &listed.namespaces { (line(&view, namespace)) } }
         }
         (next_page("/namespaces", &listed.next_page_token, PAGE_SIZE))

@@ -161,7 +161,7 @@ async fn confirmation(view: View, typed: Typed) -> Result<Response, Failure> {
         p.crumb { a href="/namespaces" { "Namespaces" } " / " a.id href=(back) { (view.namespace) } }
         h1 { "Delete the namespace " span.id { (view.namespace) } "?" }
         p.note.is-bad {
-            b { "Everything in it is deleted, also running workflows, jobs, functions and streams." }
+            b { "Everything in it is deleted, including running workflows, jobs, functions and streams." }
             " They stop at once and cannot clean up. This cannot be undone."
         }
         (typed.problem())

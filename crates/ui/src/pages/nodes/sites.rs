@@ -22,7 +22,7 @@ pub(super) fn shown(view: &View, sites: &Sites) -> Markup {
             @if sites.other.is_none() { " This node has no " code { "--other-site" } ", so it does not know the lag." }
         }
         table.cards {
-            thead { tr { th { "Site" } th { "State" } th { "Behind by" } } }
+            thead { tr { th { "Site" } th { "State" } th { "Replication lag" } } }
             tbody {
                 tr { td.all.id { (sites.active_site) } td { (state("is-ok", "s-ok", "Active")) } td {} }
                 @if let Some(other) = &sites.other { (row(view, other)) }
@@ -44,7 +44,7 @@ fn row(view: &View, other: &OtherSite) -> Markup {
                     (state("is-warn", "s-stuck", "Not a standby"))
                 }
             }
-            td data-l="Behind by" { (short(span(other.lag.as_ref()))) }
+            td data-l="Replication lag" { (short(span(other.lag.as_ref()))) }
         }
     }
 }

@@ -72,16 +72,18 @@ impl Action {
     fn effect(self) -> &'static str {
         match self {
             Self::Pause => {
-                "No more runs start until somebody resumes it. Open runs go on. It no longer counts as failing or overdue."
+                "No more runs start until somebody resumes it. Open runs continue. It no longer counts as failing or overdue."
             }
             Self::Resume => {
-                "It runs at its times again. A schedule has skipped those of the pause: backfill them if they are needed. \
-                 A cron workflow or a cron function runs once now, if a time has passed."
+                "It runs on schedule again. Runs that a schedule missed while paused are skipped: backfill them if you need them. \
+                 A cron workflow or a cron function runs once now, if it missed a run."
             }
-            Self::Grace => "It is overdue if no run has succeeded so long after a due time.",
+            Self::Grace => {
+                "It is overdue if no run has succeeded within this period after it was due."
+            }
             Self::Run => "One run starts now, besides the scheduled ones.",
             Self::Backfill => {
-                "All runs that were due in a range of time start now, also those that have run before."
+                "All runs that were due in a range of time start now, including those that have run before."
             }
             Self::Delete => {
                 "It starts nothing more, and its definition is gone. This cannot be undone. Runs that have started go \
@@ -154,8 +156,10 @@ fn range(typed: &mut Typed, view: &View) -> Option<[Timestamp; 2]> {
     let (from, until) = (typed.time("from", view), typed.time("until", view));
     let range = from.zip(until).map(|(from, until)| [from, until]);
     match range {
-        Some([from, until]) if from > until => typed.wrong("until", "This is before the begin."),
-        None if typed.is_fine() => typed.wrong("from", "A begin and an end are needed."),
+        Some([from, until]) if from > until => {
+            typed.wrong("until", "The end must be after the start.")
+        }
+        None if typed.is_fine() => typed.wrong("from", "A start and an end are required."),
         _ => return range,
     }
     None
@@ -217,12 +221,12 @@ fn fields(action: Action, typed: &Typed, keys: &[RecurringKey]) -> Markup {
         @match action {
             Action::Resume | Action::Run if !are_schedules => {},
             Action::Pause | Action::Resume => (typed.text("note", "Note", "Why? Everybody sees it on its page.")),
-            Action::Run => (typed.choice("overlap", "If another run is running", overlaps.iter().copied(), "")),
+            Action::Run => (typed.choice("overlap", "Overlap policy", overlaps.iter().copied(), "")),
             Action::Grace => (typed.text("grace", "Grace period", "Such as 90 min. If it is empty, it lasts until the next due time.")),
             Action::Backfill => {
                 (typed.moment("from", "From", ""))
                 (typed.moment("until", "Until", ""))
-                (typed.choice("overlap", "If another run is running", overlaps.iter().copied(), "Without overlap, only some of them run."))
+                (typed.choice("overlap", "Overlap policy", overlaps.iter().copied(), "Without overlap, only some of them run."))
                 p { button.btn name="preview" value="true" { "Count the runs" } }
             },
             Action::Delete => {},

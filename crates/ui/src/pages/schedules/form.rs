@@ -237,8 +237,8 @@ async fn page(view: &View, existing: Option<(&str, &Schedule)>, typed: &Typed) -
                 (typed.arguments(&arguments))
             }
             div.box.flow {
-                (typed.choice("overlap", "If another run is running", overlaps, ""))
-                (typed.text("catchup", "Catch up", "After downtime, runs that were missed in this time start late. Empty means 1 year."))
+                (typed.choice("overlap", "Overlap policy", overlaps, ""))
+                (typed.text("catchup", "Catch-up window", "After downtime, runs that were missed in this time start late. Empty means 1 year."))
                 (typed.tick("pause-on-failure", "Pause after a failure", ""))
                 (typed.text("notes", "Note", ""))
                 (typed.text("workflow", "Workflow id", "Each run adds its time to it. Empty means the id of the schedule."))

@@ -16,7 +16,8 @@ use proto::steadfast::api::v1::{
 
 use super::selection::{field_name, field_value};
 use super::{last_success, next_run};
-use crate::frame::{Page, Place, recurring_problems};
+use crate::frame::{Page, Place};
+use crate::navigation::recurring_problems;
 
 const ROWS: usize = 50;
 /// With a filter, the server's pages may be almost empty. So they are large, and one page of the list reads several.
@@ -119,7 +120,7 @@ pub(super) async fn list(view: View, values: Values) -> Result<Response, Failure
         }
         (tabs(&path, choice, problems))
         @if !rows.is_empty() { (table(&view, &rows)) }
-        @else if next.is_some() { (none("Nothing so far", "The search goes on with the next page.")) }
+        @else if next.is_some() { (none("Nothing so far", "The search continues with the next page.")) }
         @else if is_first { div data-first-steps { (nothing(&view, choice)) } }
         @else { (none("There are no more", "")) }
         p.row {

@@ -27,6 +27,7 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeScheduleRequest, DescribeScheduleResponse,
 };
 
+pub(crate) use self::selection::action_address;
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {

@@ -270,7 +270,7 @@ impl Month {
                 }
             }
             @if self.counted_until < begin(to.tomorrow().unwrap_or(to), &view.zone) {
-                p.soft { "The schedule goes on. Days with … are not counted, because it runs so often." }
+                p.soft { "The schedule continues. Days with … are not counted, because it runs so often." }
             }
             @if self.is_cut { p.soft { "There are too many runs to count them for each day." } }
             @if begin(from, &view.zone) < self.complete_since {

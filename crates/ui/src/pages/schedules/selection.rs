@@ -29,7 +29,7 @@ pub(super) fn selected(values: &Values) -> Vec<RecurringKey> {
 }
 
 /// The page that shows the effect of an action.
-pub(super) fn action_address(view: &View, key: &RecurringKey, action: &str) -> String {
+pub(crate) fn action_address(view: &View, key: &RecurringKey, action: &str) -> String {
     let values = Values::of([("do", action)]).with(field_name(key.kind()), field_value(key));
     values.after(&view.link(["change-schedules"]))
 }

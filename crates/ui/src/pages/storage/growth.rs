@@ -42,7 +42,7 @@ fn growing(growth: &Growth) -> Markup {
     html! {
         b { "The database grows by " (bytes(growth.bytes_per_day)) " a day." } " "
         @match growth.full_in.as_ref().map(|it| span(Some(it))) {
-            Some(full_in) if full_in > FORECAST_MAX => "At this rate, the room lasts for more than two years.",
+            Some(full_in) if full_in > FORECAST_MAX => "At this rate, the disk space lasts for more than two years.",
             Some(full_in) => { "At this rate, the disk is full in about " (span_text(full_in)) "." },
             None => { "To see when its disk is full, start the nodes with " code.nw { "--database-disk-size" } "." },
         }
@@ -66,10 +66,10 @@ pub(super) fn section(view: &View, report: &DescribeStorageResponse) -> Markup {
             }
             dl.list {
                 dt { "Database" } dd { (bytes(database.size)) }
-                dt { "Free inside it" }
+                dt { "Reusable space" }
                 dd { @if database.is_reusable_estimate { "about " } (bytes(database.reusable)) }
-                dt { "Room to grow" }
-                dd { @if let Some(room) = database.room { (bytes(room)) } @else { "PostgreSQL does not tell it" } }
+                dt { "Free disk space" }
+                dd { @if let Some(room) = database.room { (bytes(room)) } @else { "PostgreSQL does not report it" } }
                 @if growth.outlook() == Outlook::Growing {
                     dt { "Growth" }
                     dd { (bytes(growth.bytes_per_day)) " a day, as in the last " (span_text(span(growth.basis.as_ref()))) }

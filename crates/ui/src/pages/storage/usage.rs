@@ -80,7 +80,9 @@ fn row(view: &View, usage: &KindUsage, all: i64) -> Markup {
         StorageKind::FunctionRuns => ("Function runs", Some("functions")),
         StorageKind::Events => ("Events", Some("events")),
         StorageKind::Schedules => ("Schedules", Some("schedules")),
-        StorageKind::Other | StorageKind::Unspecified => ("Batches and Nexus operations", None),
+        StorageKind::Other | StorageKind::Unspecified => {
+            ("Bulk actions and Nexus operations", None)
+        }
         StorageKind::Streams => ("Streams", None),
         StorageKind::AuditLog => ("Audit log", None),
     };

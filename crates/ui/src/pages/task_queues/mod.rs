@@ -187,7 +187,7 @@ fn parts_table(view: &View, queue: &Queue) -> Markup {
             thead {
                 tr {
                     th { "Tasks" } th.r { "Oldest" } th.r { "Backlog" } th.r { "Added/min" } th.r { "Started/min" }
-                    th.r { "Workers" } th { "Limit" } th {}
+                    th.r { "Workers" } th { "Limit" } th { span.sr { "Action" } }
                 }
             }
             tbody {

@@ -89,6 +89,7 @@ pub(super) fn one(view: &View, queue: &Queue, all: &[Queue]) -> Markup {
             }
             div.why-cols {
                 div {
+                    h2.sr { "Details" }
                     h3 { "How we know" }
                     ul.know {
                         @if let Some(last) = last {

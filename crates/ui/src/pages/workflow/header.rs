@@ -1,6 +1,6 @@
 //! The top of the page: which workflow it is, how things stand, what people can do, and its facts.
 
-use crate::kit::component::{copy, count, icon, payload, workflows_address};
+use crate::kit::component::{copy, count, icon, markdown, payload, workflows_address};
 use crate::kit::listing::filter::quoted;
 use crate::kit::values::Values;
 use crate::kit::view::View;
@@ -12,8 +12,6 @@ use super::Workflow;
 use super::target::Target;
 
 const VALUE_MAX: usize = 200;
-/// Workers without a version report a long checksum of their code.
-const BUILD_MAX: usize = 32;
 /// Search attributes of the server itself begin like this. The page says the same in other places.
 const OWN_ATTRIBUTES: [&str; 3] = ["Temporal", "Steadfast", "BuildIds"];
 
@@ -23,14 +21,14 @@ const RUNNING: [(&str, &str); 8] = [
     ("Update…", "update"),
     ("Pause…", "pause"),
     ("Cancel…", "cancel"),
-    ("Start again with this input…", "start-again"),
-    ("Reset to an earlier point…", "reset"),
+    ("Start again…", "start-again"),
+    ("Reset…", "reset"),
     ("Change version or priority…", "options"),
     ("Terminate…", "terminate"),
 ];
 const CLOSED: [(&str, &str); 4] = [
-    ("Reset to an earlier point…", "reset"),
-    ("Start again with this input…", "start-again"),
+    ("Reset…", "reset"),
+    ("Start again…", "start-again"),
     ("Download history", "history.json"),
     ("Delete…", "delete"),
 ];
@@ -89,6 +87,7 @@ pub(super) fn header(view: &View, workflow: &Workflow) -> Markup {
                     }
                 }
             }
+            (markdown::summary(workflow.user_metadata()))
         }
     }
 }
@@ -106,15 +105,11 @@ pub(super) fn facts(view: &View, workflow: &Workflow) -> Markup {
         attributes.filter(|(name, _)| !OWN_ATTRIBUTES.iter().any(|own| name.starts_with(own)));
     let versioning = info.versioning_info.as_ref();
     let version = versioning.and_then(|versioning| versioning.deployment_version.as_ref());
-    let build = info.most_recent_worker_version_stamp.as_ref().map_or("", |stamp| &stamp.build_id);
     let took = workflow.close.map(|close| close.duration_since(workflow.start));
     let delayed =
         time(info.execution_time.as_ref()).filter(|at| *at > view.now && workflow.close.is_none());
     html! {
         dl.facts id="facts" data-live {
-            div {
-                dt { "Type" } dd { a href=(of_type(view, workflow.kind())) { (text::cut(workflow.kind(), VALUE_MAX)) } }
-            }
             div {
                 dt { "Task queue" }
                 dd { a href=(view.link(["task-queues", &info.task_queue])) { (text::cut(&info.task_queue, VALUE_MAX)) } }
@@ -143,11 +138,6 @@ pub(super) fn facts(view: &View, workflow: &Workflow) -> Markup {
                             (version.deployment_name) " " (version.build_id)
                         }
                     }
-                }
-            } @else if !build.is_empty() {
-                div {
-                    dt { "Build" }
-                    dd title=(build) { (text::cut(build, BUILD_MAX)) }
                 }
             }
             div {
@@ -225,7 +215,7 @@ fn button(view: &View, target: &Target, action: &Action, class: &str) -> Markup 
             let point = Values::default().with("event", event);
             let point =
                 if action.without_signals { point.with("without", "signals") } else { point };
-            link(point.after(&target.page(view, ["reset"])), "Reset to there…")
+            link(point.after(&target.page(view, ["reset"])), "Reset to that step…")
         }
         ActionKind::StartAgain => link(start_again(view, target, &action.value), "Start again…"),
         ActionKind::ChangeVersion => link(target.page(view, ["options"]), "Change version…"),

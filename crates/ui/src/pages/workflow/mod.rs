@@ -3,6 +3,7 @@
 mod act;
 pub(crate) mod attempts;
 pub(crate) mod axis;
+mod data;
 mod decoding;
 pub(crate) mod detail;
 mod download;
@@ -33,6 +34,7 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, ExplainExecutionRequest, Explanation};
 use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::history::v1::{HistoryEvent, WorkflowExecutionStartedEventAttributes};
+use proto::temporal::api::sdk::v1::UserMetadata;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionResponse;
 use runbooks::Runbook;
@@ -139,6 +141,10 @@ impl Workflow {
         }
     }
 
+    fn user_metadata(&self) -> Option<&UserMetadata> {
+        self.first.as_ref().or(self.events.first())?.user_metadata.as_ref()
+    }
+
     /// The event that closed it, if it is closed.
     fn last_event(&self) -> Option<&HistoryEvent> {
         self.events.last().filter(|_| self.close.is_some())
@@ -170,6 +176,7 @@ async fn show(view: View, target: Target, options: Values) -> Result<Response, F
         (header::facts(&view, &workflow))
         (workflow.streams.section(&view))
         (steps)
+        (data::section(&view, &workflow))
         div.cols.main {
             (history.show(&view, &workflow.target, &options, length, workflow.info.history_size_bytes))
             div.flow { (side::side(&view, &workflow, &found, &related)) (side::queries(&view, &workflow)) }
@@ -186,7 +193,7 @@ async fn show(view: View, target: Target, options: Values) -> Result<Response, F
 async fn missing(view: &View, target: &Target) -> Response {
     let has_archival = crate::pages::namespaces::settings::has_archival(view).await;
     let explanation = html! {
-        "Closed workflows are deleted after some time. "
+        "Closed workflows are deleted after the retention period. "
         @if has_archival {
             "This namespace has an archive, which " code { "temporal workflow list --archived" } " searches. "
         }

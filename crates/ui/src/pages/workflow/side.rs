@@ -1,37 +1,22 @@
-//! Beside the history: input, result, what caused a failure, relations and queries.
+//! Beside the history: details, relations and queries.
 
-use crate::kit::component::payload::{Room, empty_figure, figures};
 use crate::kit::component::{
-    coloured_icon, execution_failure, icon, style, workflow_address, workflows_address,
+    coloured_icon, icon, markdown, style, workflow_address, workflows_address,
 };
 use crate::kit::listing::filter::quoted;
 use crate::kit::view::View;
 use crate::kit::words::counted;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
-use proto::temporal::api::common::v1::{Payloads, WorkflowExecution};
-use proto::temporal::api::failure::v1::Failure;
+use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
 
 use super::Workflow;
 use super::steps::{Kind, Step, Steps};
 
-const ROOM: usize = 16_000;
 const CHILDREN_MAX: usize = 10;
 const ID_MAX: usize = 200;
-
-fn data(
-    view: &View,
-    workflow: &Workflow,
-    title: &str,
-    data: &Payloads,
-    event_id: i64,
-    room: &Room,
-) -> Markup {
-    let address = workflow.target.data(view, event_id, &title.to_lowercase());
-    html! { section { div.flow { (figures(title, &data.payloads, &address, room)) } } }
-}
 
 pub(super) fn side(
     view: &View,
@@ -39,46 +24,12 @@ pub(super) fn side(
     steps: &Steps<'_>,
     related: &Markup,
 ) -> Markup {
-    let room = Room::new(ROOM);
-    let input = workflow
-        .started()
-        .and_then(|started| started.input.as_ref())
-        .filter(|input| !input.payloads.is_empty());
-    let last = workflow.last_event();
     html! {
         div.flow id="side" data-live {
-            @match input {
-                Some(input) => (data(view, workflow, "Input", input, 1, &room)),
-                None => section { (empty_figure("Input", "none", "It was started without arguments.")) },
-            }
-            (result(view, workflow, last, &room))
-            @if let Some(failure) = last.and_then(failure_of) {
-                section { h2 { "Cause" } ul.tree { (execution_failure::causes(failure, 0)) } }
-            }
+            (markdown::details(workflow.user_metadata()))
             (related)
             (relations(view, workflow, steps))
         }
-    }
-}
-
-fn result(view: &View, workflow: &Workflow, last: Option<&HistoryEvent>, room: &Room) -> Markup {
-    let none = |note, text| html! { section { (empty_figure("Result", note, text)) } };
-    match last.and_then(|event| Some((event.event_id, event.attributes.as_ref()?))) {
-        Some((id, Attributes::WorkflowExecutionCompletedEventAttributes(done))) => {
-            match done.result.as_ref().filter(|result| !result.payloads.is_empty()) {
-                Some(result) => data(view, workflow, "Result", result, id, room),
-                None => none("none", "It completed without a result."),
-            }
-        }
-        _ if workflow.close.is_none() => none("none yet", "The workflow is still running."),
-        _ => html! {},
-    }
-}
-
-pub(super) fn failure_of(event: &HistoryEvent) -> Option<&Failure> {
-    match event.attributes.as_ref()? {
-        Attributes::WorkflowExecutionFailedEventAttributes(failed) => failed.failure.as_ref(),
-        _ => None,
     }
 }
 
@@ -204,7 +155,7 @@ pub(super) fn queries(view: &View, workflow: &Workflow) -> Markup {
             h2 { "Queries" }
             p.row {
                 a.btn href={ (page) "?name=__stack_trace" } { "Call stack" }
-                a.btn href=(page) { "Ask the workflow…" }
+                a.btn href=(page) { "Query the workflow…" }
             }
             @if !workflow.has_workers { p.soft { "No worker polls its task queue, so nobody can answer now." } }
         }

@@ -126,7 +126,7 @@ impl Timeline<'_> {
     fn grid(&self, axis: &Axis) -> Markup {
         let when = self.view.when(self.end());
         let end = match self.close {
-            Some(_) => format!("{} {when}", style(self.condition).word.to_lowercase()),
+            Some(_) => format!("ended {when}"),
             None => when,
         };
         html! {

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use crate::kit::api::Failure;
 use crate::kit::component::first_steps::{FirstSteps, Template};
 use crate::kit::component::form::{Typed, hidden};
-use crate::kit::component::{icon, none, problem};
+use crate::kit::component::{icon, none, problem, trend};
 use crate::kit::listing::filter::{Filter, quoted};
 use crate::kit::listing::list::List;
 use crate::kit::listing::typed::Reader;
@@ -16,6 +16,7 @@ use crate::kit::words::number;
 use axum::response::{IntoResponse, Redirect, Response};
 use jiff::Timestamp;
 use maud::{Markup, html};
+use proto::steadfast::api::v1::work_type::Name;
 use proto::steadfast::api::v1::{
     ListSavedViewsRequest, SavedView, SummarizeWorkflowsRequest, WorkflowSummary,
 };
@@ -29,7 +30,8 @@ use super::refused_filter::{self, Refusal};
 use super::saved_views;
 use super::table::{Extra, table};
 use super::{add, download, syntax};
-use crate::frame::{Page, Place, lacks_worker};
+use crate::frame::{Page, Place};
+use crate::navigation::lacks_worker;
 use crate::pages::namespaces::attributes::{self, Attributes};
 use crate::pages::{bulk, find};
 
@@ -81,7 +83,7 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
         let text = "this filter is too long for a page; use the command line or the API";
         return Err(Failure::new(Failure::INVALID_ARGUMENT, text));
     }
-    let (found, counts, views, attributes, _) = tokio::join!(
+    let (found, counts, views, attributes, charts, _) = tokio::join!(
         async {
             match list.sort.is_some() && !list.waits_for_sort {
                 true => view.in_time(rows(&view, &list)).await,
@@ -91,6 +93,7 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
         Counts::read(&view, &list),
         views(&view),
         attributes::list(&view),
+        charts(&view, &list),
         view.known_problems()
     );
     let attributes = attributes.unwrap_or_default();
@@ -139,6 +142,7 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
         (filter_form(&view, &path, &list, refusal.as_ref(), &known))
         @if values.has("syntax") { (syntax::help(&path, &list)) }
         (adding)
+        (charts)
         @if list.query.contains(STUCK) { (without_worker(&view).await) }
         @if refusal.is_none() {
             (counts::tabs(&path, &list, known.counts.as_ref()))
@@ -153,6 +157,14 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
         }
     };
     Ok(Page::new(Place::Workflows, title(&list, known.counts.as_ref()), main).show(&view).await)
+}
+
+/// The charts of the workflow type to which the filter limits the list.
+async fn charts(view: &View, list: &List) -> Markup {
+    match Filter::read(&list.query).value_of("WorkflowType") {
+        Some(name) => trend::strip(view, Name::WorkflowType(name)).await,
+        None => Markup::default(),
+    }
 }
 
 /// The task queues without a worker, with how many workflows wait there: the cause for most of the list.

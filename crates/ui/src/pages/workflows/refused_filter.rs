@@ -53,7 +53,7 @@ impl Refusal {
         }
         if let Some((_, word)) = message.split_once("did you forget to quote \"") {
             let word = word.split_once('"').map_or(word, |(word, _)| word);
-            let text = format!("A text needs quotes: {}", quoted(word));
+            let text = format!("A string needs quotes: {}", quoted(word));
             return Self { text, suggestion: Some(replaced(query, word, &quoted(word))) };
         }
         if let Some((_, place)) = message.split_once("syntax error at position ") {
@@ -61,8 +61,7 @@ impl Refusal {
                 place.find(|character: char| !character.is_ascii_digit()).unwrap_or(place.len());
             let position: usize = place[..digits].parse().unwrap_or_default();
             let position = position.saturating_sub(STATEMENT.len()).max(1);
-            let text =
-                format!("This is no filter: error at character {position}{}", &place[digits..]);
+            let text = format!("Invalid filter: error at character {position}{}", &place[digits..]);
             return Self { text, suggestion: None };
         }
         if let Some(advice) = advice(message) {
@@ -91,7 +90,7 @@ impl Refusal {
 fn advice(message: &str) -> Option<String> {
     if let Some((_, time)) = message.split_once("unable to parse datetime ") {
         return Some(format!(
-            "{time} is no time here. Compare with <, > or BETWEEN, and write '2026-03-17', '2026-03-17 02:00', \
+            "{time} is not a valid time. Compare with <, > or BETWEEN, and write '2026-03-17', '2026-03-17 02:00', \
              '3 hours ago' or 'in the last hour'."
         ));
     }
@@ -204,14 +203,14 @@ mod tests {
                        expression (did you forget to quote \"hello\"?)";
         assert_eq!(
             refusal(message, "Country = hello"),
-            ("A text needs quotes: 'hello'".to_owned(), Some("Country = 'hello'".to_owned()))
+            ("A string needs quotes: 'hello'".to_owned(), Some("Country = 'hello'".to_owned()))
         );
         assert_eq!(
             refusal(
                 "invalid query: malformed SQL query: syntax error at position 38 near '1'",
                 "Country IN 1"
             ),
-            ("This is no filter: error at character 11 near '1'".to_owned(), None)
+            ("Invalid filter: error at character 11 near '1'".to_owned(), None)
         );
         assert_eq!(
             refusal("invalid query: invalid expression: incomplete expression", "Country"),

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 const EXAMPLES: [(&str, &str); 15] = [
     (
         "WorkflowType = 'OrderPayment' AND ExecutionStatus = 'Failed'",
-        "Both must hold. Texts have quotes.",
+        "Both must hold. Strings need quotes.",
     ),
     (
         "WorkflowType = 'Refund' OR WorkflowType = 'OrderPayment'",

@@ -99,7 +99,7 @@ pub(super) async fn pause_form(
     let effect = html! {
         p.note {
             b { "No new attempt begins until somebody resumes it." }
-            " An attempt that runs now may finish. The other steps of the workflow go on."
+            " An attempt that runs now may finish. The other steps of the workflow continue."
         }
         (now(&view, &activity))
     };
@@ -118,15 +118,15 @@ pub(super) async fn pause_form(
 const SPANS: [(&str, &str, &str, &str); 6] = [
     (
         "total",
-        "Time for all attempts",
+        "Schedule-to-close timeout",
         "schedule_to_close_timeout",
-        "After this it fails for good. Empty for no limit.",
+        "The total time for all attempts. Empty for no limit.",
     ),
-    ("attempt", "Time for each attempt", "start_to_close_timeout", ""),
-    ("wait", "Time to wait for a worker", "schedule_to_start_timeout", "Empty for no limit."),
-    ("heartbeat", "Time between heartbeats", "heartbeat_timeout", "Empty if it sends none."),
-    ("first", "First retry after", "retry_policy.initial_interval", ""),
-    ("most", "Longest time between retries", "retry_policy.maximum_interval", ""),
+    ("attempt", "Start-to-close timeout", "start_to_close_timeout", ""),
+    ("wait", "Schedule-to-start timeout", "schedule_to_start_timeout", "Empty for no limit."),
+    ("heartbeat", "Heartbeat timeout", "heartbeat_timeout", "Empty if it sends none."),
+    ("first", "Initial retry interval", "retry_policy.initial_interval", ""),
+    ("most", "Maximum retry interval", "retry_policy.maximum_interval", ""),
 ];
 
 fn spans(options: &ActivityOptions) -> [Option<&proto::Duration>; 6] {
@@ -192,7 +192,7 @@ async fn show_options(
                     div.flow { @for (name, label, _, help) in &SPANS[..4] { (typed.text(name, label, help)) } }
                     div.flow {
                         @for (name, label, _, help) in &SPANS[4..] { (typed.text(name, label, help)) }
-                        (typed.text("factor", "Each retry waits longer by this factor", ""))
+                        (typed.text("factor", "Backoff coefficient", ""))
                         (typed.text("attempts", "Maximum number of attempts", "Empty for no limit."))
                         @if !only_queue { (queue) }
                     }
@@ -302,7 +302,7 @@ pub(super) async fn complete_form(
     let running = steps::condition(&activity) == Condition::Running;
     let effect = html! {
         p.note.is-warn {
-            b { "The workflow goes on as if a worker had said this." }
+            b { "The workflow continues as if a worker had said this." }
             " Do what the activity should have done first. This cannot be undone."
             @if running { " An attempt runs now; its own result is then ignored." }
         }
@@ -319,7 +319,7 @@ pub(super) async fn complete_form(
                 }
             }
             form.box.flow method="post" {
-                h2 { "It failed for good" }
+                h2 { "It failed permanently" }
                 @if running {
                     (typed.text("message", "Message", "The workflow's code sees it."))
                     (typed.text("kind", "Type of the error", "Empty for none."))

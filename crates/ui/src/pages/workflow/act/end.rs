@@ -20,10 +20,6 @@ use crate::pages::workflow::{Workflow, state};
 const ROWS_MAX: usize = 15;
 const NAME_MAX: usize = 100;
 
-fn verb(action: Action) -> &'static str {
-    if action == Action::Unpause { "Resume" } else { action.verb() }
-}
-
 fn effect(action: Action, view: &View, target: &Target) -> Markup {
     let link = |page: &str, text: &str| html! { a href=(target.page(view, [page])) { (text) } };
     match action {
@@ -48,12 +44,12 @@ fn effect(action: Action, view: &View, target: &Target) -> Markup {
         },
         Action::Unpause => {
             html! {
-                p.note { b { "It goes on from where it was paused." } " What came in meanwhile is handled now." }
+                p.note { b { "It continues from where it was paused." } " What came in meanwhile is handled now." }
             }
         }
         _ => html! {
             p.note.is-bad {
-                b { "Its history, input and result are deleted for good." } " To keep a copy, "
+                b { "Its history, input and result are deleted permanently." } " To keep a copy, "
                 (link("history.json", "download the history")) " first."
             }
         },
@@ -71,7 +67,7 @@ async fn show(
     typed: &Typed,
 ) -> Result<Response, Failure> {
     let workflow = Workflow::read(view, target).await?;
-    let verb = verb(action);
+    let verb = action.verb();
     let title = format!("{verb} {}?", text::cut(&target.id, NAME_MAX));
     let form = html! {
         div.cols.main {

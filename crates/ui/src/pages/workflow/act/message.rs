@@ -2,6 +2,8 @@
 
 use crate::kit::api::Failure;
 use crate::kit::component::form::{Typed, buttons, once, request_id};
+use crate::kit::component::markdown;
+use crate::kit::component::payload::is_json;
 use crate::kit::component::payload::{empty_figure, small_json, string, text};
 use crate::kit::component::{copy, execution_failure};
 use crate::kit::payloads::AnyMessage;
@@ -233,7 +235,10 @@ pub(super) async fn update(view: View, target: Target, mut typed: Typed) -> Resp
             typed.wrong("name", format!("The workflow's code refused it or failed: {cause}"));
         }
         None if stage == Stage::Admitted => {
-            typed.wrong("", "No worker has taken the update yet. Send it again to go on waiting.");
+            typed.wrong(
+                "",
+                "No worker has taken the update yet. Send it again to continue waiting.",
+            );
         }
         _ => {
             let place = format!("?step=update-{0}#update-{0}", encoded(&update_id));
@@ -341,7 +346,7 @@ pub(super) async fn query(view: View, target: Target, values: Values) -> Respons
     }
     let metadata = Metadata::read(metadata.first());
     let shown = if name == CALL_STACK { "Call stack" } else { &name };
-    let title = if name.is_empty() { "Ask the workflow" } else { shown };
+    let title = if name.is_empty() { "Query the workflow" } else { shown };
     // The call stack has a button of its own.
     let fields = if name == CALL_STACK { Typed::default() } else { typed.clone() };
     let effect =
@@ -375,10 +380,10 @@ fn section(page: &str, metadata: &Metadata) -> Markup {
                     }
                 }
                 a.btn href={ (page) "?name=" (CALL_STACK) } { "Call stack" }
-                a.btn href=(page) { "Ask the workflow…" }
+                a.btn href=(page) { "Query the workflow…" }
             }
             @if !metadata.details.is_empty() {
-                figure.pad { figcaption { b { "Current details" } } pre { (text::cut(&metadata.details, DETAILS_MAX)) } }
+                figure.pad { figcaption { b { "Current details" } } (markdown::shown(&text::cut(&metadata.details, DETAILS_MAX))) }
             }
         }
     }
@@ -395,7 +400,7 @@ fn answered(view: &View, name: &str, answer: &[Payload]) -> Markup {
     html! {
         figure id="answer" {
             figcaption { b { (text::cut(name, NAME_MAX)) } " " (note) " " (copy(&text, "answer")) }
-            pre { (text) }
+            pre tabindex="0" data-json[is_json(&text)] { (text) }
         }
     }
 }

@@ -131,7 +131,7 @@ pub(super) async fn show(view: View, target: Target, typed: Typed) -> Result<Res
                     }
                 } @else {
                     table.cards {
-                        thead { tr { th {} th { "Step" } th { "Outcome" } th { "When" } th { "In the new run" } } }
+                        thead { tr { th { span.sr { "Choice" } } th { "Step" } th { "Outcome" } th { "When" } th { "In the new run" } } }
                         tbody {
                             @if let Some(beginning) = beginning {
                                 tr {
@@ -154,7 +154,7 @@ pub(super) async fn show(view: View, target: Target, typed: Typed) -> Result<Res
                 }
                 (typed.text("reason", "Reason", "Recorded in the new run's history."))
                 p.row {
-                    button.btn.go disabled[points.is_empty()] { "Reset to there" }
+                    button.btn.go disabled[points.is_empty()] { "Reset to that step" }
                     a.btn href=(target.address(view)) { "Back" }
                 }
                 (once(&typed))

@@ -100,8 +100,8 @@ async fn show(view: &View, source: &Source, typed: &Typed) -> Response {
                 details open[is_open] {
                     summary { "Timeout and delay" }
                     div.flow.pad {
-                        (typed.text("timeout", "Timeout for all runs", "Such as 2 days."))
-                        (typed.text("delay", "Begin after", "Such as 5 min. Empty for at once."))
+                        (typed.text("timeout", "Execution timeout", "Such as 2 days."))
+                        (typed.text("delay", "Start delay", "Such as 5 min. Leave it empty to start now."))
                     }
                 }
                 @if !extras.is_empty() {
@@ -122,7 +122,7 @@ fn effect(view: &View, source: &Source) -> Markup {
         @match &source.target {
             Some(target) => p.note {
                 "Everything is filled in from " a.id href=(target.address(view)) { (text::cut(&target.id, NAME_MAX)) }
-                ". Every step runs again, also those that were completed. To keep them, "
+                ". Every step runs again, including those that were completed. To keep them, "
                 a href=(target.page(view, ["reset"])) { "reset it instead" } "."
             },
             None => p.note { "A worker that polls the task queue runs it. If none does, it waits for one." },
