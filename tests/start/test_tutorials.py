@@ -89,3 +89,8 @@ def test_the_project_with_steps_goes_on_after_a_restart_as_its_readme_says(tmp_p
     with project.start("worker") as script:
         script.prints(expected)
         assert re.findall(r"\w+, Ada!", script.interrupt()) == [expected]
+
+
+def test_the_readme_shows_the_workflow_that_init_writes(tmp_path):
+    assert init("hello", cwd=tmp_path).returncode == 0
+    assert (tmp_path / "hello/src/workflows.ts").read_text() in (ROOT / "README.md").read_text()

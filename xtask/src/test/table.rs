@@ -79,7 +79,7 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/prepare samples && tests/run pytest tests/start/test_root_run.py -n 4"),
     suite("samples", Ci, Test, &[],
         "tests/run --server tests/samples typescript steps jobs events first-look python && samples/run agent --check"),
-    suite("guides", Ci, Test, &[],
+    suite("guides", Ci, Test, &[CURL, PS],
         "tests/run pytest tests/guides -n 3"),
     suite("site", Ci, Test, &[MDBOOK, CHROMIUM],
         "tests/run node --test tests/site/*.test.js"),
