@@ -100,3 +100,23 @@ def test_the_zone_of_a_job_scheduler_is_read_or_suggested(post):
     assert upsert("america/new york").status == 200
     assert "America/New_York" in post("/jobs/v1/default/reports/schedulers", {}).text
     assert "did you mean Europe/Berlin?" in upsert("Berlin").json["message"]
+
+
+@pytest.mark.parametrize(
+    ("body", "words"),
+    [
+        ({"attempts": 3.0}, "a whole number from 0 to 4294967295, not 3.0 (leave out the decimal point)"),
+        ({"attempts": -1}, "a whole number from 0 to 4294967295, not -1"),
+        ({"backoff": "1s"}, 'an object, not "1s"'),
+        ({"name": {}}, "a string, not an object"),
+    ],
+)
+def test_a_wrong_type_is_named_in_the_terms_of_json(post, body, words):
+    [field] = body
+    assert json.dumps(f'field "{field}": expected {words}')[1:-1] in post(ADD, body).text
+
+
+@pytest.mark.parametrize("path", [ADD, "/e/key"])
+def test_jobs_and_events_give_the_same_hints(post, path):
+    for body, hint in [(b'{"name": "a" // why\n}', "remove the comment"), (b'{"name": "a",}', "remove the comma"), (b"{'name': 'a'}", "double quotes")]:
+        assert hint in post(path, body).text

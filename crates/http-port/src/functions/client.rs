@@ -288,7 +288,9 @@ impl Body {
         serde_json::from_slice(&self.0).map_err(|error| {
             let why = match crate::body::mended(&self.0) {
                 Err(why) => why.to_string(),
-                Ok(_) if error.is_data() => format!("the body cannot be read: {error}"),
+                Ok(_) if error.is_data() => {
+                    format!("the body cannot be read: {}", text::typed::wrong_type(&error))
+                }
                 Ok(_) => format!("the body has curly quotes or unusual spaces: {error}"),
             };
             Refusal::invalid(why)

@@ -33,7 +33,8 @@ pub(super) fn kind_of(
         return Err(invalid("the arguments must be an object"));
     }
     let tagged = MapDeserializer::<_, serde_json::Error>::new(std::iter::once((name, arguments)));
-    operation::Kind::deserialize(MapAccessDeserializer::new(tagged)).map_err(invalid)
+    operation::Kind::deserialize(MapAccessDeserializer::new(tagged))
+        .map_err(|error| invalid(text::typed::wrong_type(&error)))
 }
 
 pub(super) fn invalid(message: impl Display) -> Refusal {

@@ -138,8 +138,8 @@ fn wrong_field(name: &str, arguments: &RawValue, refusal: &Refusal) -> Option<St
     const SIZE_MAX: usize = 64 << 10;
     let text = Some(arguments.get()).filter(|text| text.len() <= SIZE_MAX)?;
     let fields: BTreeMap<String, &RawValue> = serde_json::from_str(text).ok()?;
-    let cause =
-        refusal.message.split(" at line ").next().filter(|it| it.starts_with("invalid "))?;
+    let is_about_value = |it: &&str| it.starts_with("expected ") || it.starts_with("invalid ");
+    let cause = refusal.message.split(" at line ").next().filter(is_about_value)?;
     let is_wrong = |field: &(String, &RawValue)| {
         let alone = serde_json::value::to_raw_value(&BTreeMap::from([field.clone()]));
         alone.is_ok_and(|it| {

@@ -37,17 +37,9 @@ impl GrowthFlags {
     }
 }
 
-/// Also takes the units of Kubernetes, such as `10Gi`. A number without a unit is most likely a mistake.
+/// A number without a unit is most likely a mistake.
 fn parse_size(text: &str) -> Result<Size, &'static str> {
-    const WRONG: &str = "give a size with its unit, such as 500GB or 1.5TiB";
-    let text = text.trim().to_lowercase();
-    let (number, unit) = text.split_at(text.find(char::is_alphabetic).ok_or(WRONG)?);
-    let unit = unit.strip_suffix('b').unwrap_or(unit);
-    let (letter, base) = unit.strip_suffix('i').map_or((unit, 1000.0), |letter| (letter, 1024.0));
-    let power = (0..).zip(["", "k", "m", "g", "t", "p"]).find(|(_, name)| *name == letter);
-    let number: f64 = number.trim().parse().map_err(|_| WRONG)?;
-    let bytes = number * f64::powi(base, power.ok_or(WRONG)?.0);
-    (1.0..1e18).contains(&bytes).then_some(Size(bytes as u64)).ok_or(WRONG)
+    text::typed::size(text).map(Size).ok_or("give a size with its unit, such as 500GB or 1.5TiB")
 }
 
 #[test]

@@ -7,6 +7,8 @@ use serde_json::value::RawValue;
 use super::Mistake;
 use super::quotes::{plain_quotes, straight};
 
+const EXAMPLE: &str = r#"write a value such as {"order": 7}, [1, 2] or "text""#;
+
 /// Valid JSON as it is. Else the text without a byte-order mark, curly quotes and no-break spaces, if that is JSON.
 pub fn json(text: &str) -> Result<Cow<'_, str>, Mistake> {
     if is_json(text) {
@@ -31,12 +33,19 @@ fn is_json(text: &str) -> bool {
 }
 
 fn mistake(text: &str) -> Mistake {
-    const EXAMPLE: &str = r#"write a value such as {"order": 7}, [1, 2] or "text""#;
     let error = match serde_json::from_str::<&RawValue>(text) {
         Err(error) if !text.trim().is_empty() => error,
         _ => return Mistake(format!("this is not JSON, because it is empty: {EXAMPLE}")),
     };
-    let advice = advice(text, &error).unwrap_or(EXAMPLE);
+    json_mistake(text, &error)
+}
+
+/// Why a parser has refused this text, and what to do about it.
+pub fn json_mistake(text: &str, error: &serde_json::Error) -> Mistake {
+    if error.is_data() {
+        return Mistake(super::wrong_type(error));
+    }
+    let advice = advice(text, error).unwrap_or(EXAMPLE);
     Mistake(format!("this is not JSON ({error}): {advice}"))
 }
 

@@ -1,4 +1,4 @@
-//! Reads what people type: spans, moments, time zones, numbers and JSON (docs/reference/input.md).
+//! Reads what people type: spans, moments, time zones, numbers, sizes and JSON (docs/reference/input.md).
 //! Flags, files, forms and requests all use these functions, so that one text has one meaning everywhere.
 
 mod encoding;
@@ -6,17 +6,21 @@ mod json;
 mod moment;
 mod number;
 mod quotes;
+mod size;
 mod span;
 #[cfg(test)]
 mod tests;
+mod wrong_type;
 mod zone;
 
 pub use self::encoding::utf8;
-pub use self::json::json;
+pub use self::json::{json, json_mistake};
 pub use self::moment::moment;
 pub use self::number::{number, percent};
 pub use self::quotes::plain_quotes;
+pub use self::size::size;
 pub use self::span::span;
+pub use self::wrong_type::wrong_type;
 pub use self::zone::{zone, zone_name};
 use crate::invisible::is_zero_width;
 

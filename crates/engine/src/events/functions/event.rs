@@ -55,7 +55,7 @@ pub(crate) enum EventError {
     NoObject,
     #[error("its data cannot be read: {0}")]
     Data(serde_json::Error),
-    #[error("its meta cannot be read: {0}")]
+    #[error("its meta cannot be read: {}", text::typed::wrong_type(.0))]
     Meta(serde_json::Error),
     #[error("it has {size} bytes, and may have {SIZE_MAX}")]
     TooLarge { size: usize },
@@ -92,8 +92,10 @@ pub fn read(
 ) -> Result<Vec<Event>, Rejection> {
     // Tools on Windows begin a file with a byte order mark.
     let json = well_formed(json.strip_prefix('\u{feff}').unwrap_or(json));
-    let unreadable =
-        |error| Rejection::InvalidArgument(format!("the events cannot be read: {error}"));
+    let unreadable = |error| {
+        let mistake = text::typed::json_mistake(&json, &error);
+        Rejection::InvalidArgument(format!("the events cannot be read: {mistake}"))
+    };
     let too_many = || Rejection::InvalidArgument(format!("a request may have {COUNT_MAX} events"));
     let is_list = json.trim_start().starts_with('[');
     // Count first: a list of `IgnoredAny` takes no memory.
