@@ -5,7 +5,7 @@ use proto::steadfast::api::v1::Quota;
 use serde_json::Value;
 
 use super::Settings;
-use super::value::{Expected, read};
+use super::value::{Expected, read, size};
 
 pub(super) struct Key {
     /// Versions of Temporal's server differ in some names.
@@ -17,34 +17,35 @@ pub(super) struct Key {
     pub meaning: &'static str,
 }
 
-/// Each row has the names, the field of [`Settings`], a function if more than an assignment is needed, and the meaning.
+/// Each row has the names, the field of [`Settings`], `as size` for bytes, a function if more than an assignment is needed, and the meaning.
 macro_rules! keys {
-    ($([$($name:literal),+] => $($field:ident).+ $(, by $set:ident)?: $meaning:literal)*) => {
+    ($([$($name:literal),+] => $($field:ident).+ $(as $read:ident)? $(, by $set:ident)?: $meaning:literal)*) => {
         &[$(Key {
             names: &[$($name),+],
-            set: keys!(@set $($field).+ $(, $set)?),
+            set: keys!(@set $($field).+ $(as $read)? $(, $set)?),
             #[cfg(test)]
             get: |settings| format!("{:?}", settings.$($field).+),
             #[cfg(test)]
             meaning: $meaning,
         }),*]
     };
-    (@set $($field:ident).+) => { |settings, value| read(value).map(|read| settings.$($field).+ = read) };
+    (@set $($field:ident).+) => { keys!(@set $($field).+ as read) };
+    (@set $($field:ident).+ as $read:ident) => { |settings, value| $read(value).map(|read| settings.$($field).+ = read) };
     (@set $($field:ident).+, $set:ident) => { $set };
 }
 
 pub(super) const KEYS: &[Key] = keys! {
-    ["limit.maxIDLength"] => limits.id_length_max:
+    ["limit.maxIDLength"] => limits.id_length_max as size:
         "Bytes of an id or a name."
     ["limit.blobSize.error"] => limits.blob_size_error, by set_blob_size:
         "Bytes of a payload. If you set it, it is also the limit for the data, the result and the progress of a job. The sizes of requests follow it."
-    ["limit.memoSize.error"] => limits.memo_size_error:
+    ["limit.memoSize.error"] => limits.memo_size_error as size:
         "Bytes of a memo."
-    ["limit.historySize.error"] => limits.history_size_error:
+    ["limit.historySize.error"] => limits.history_size_error as size:
         "Bytes of a run's history. Above it, the run is terminated."
     ["limit.historyCount.error"] => limits.history_count_error:
         "Events of a run. Above it, the run is terminated."
-    ["limit.historySize.suggestContinueAsNew"] => limits.history_size_suggest:
+    ["limit.historySize.suggestContinueAsNew"] => limits.history_size_suggest as size:
         "Bytes of a history from which on the server suggests continue-as-new."
     ["limit.historyCount.suggestContinueAsNew"] => limits.history_count_suggest:
         "Events from which on the server suggests continue-as-new."
@@ -56,19 +57,19 @@ pub(super) const KEYS: &[Key] = keys! {
         "Pending signals that a run sends to other workflows."
     ["limit.numPendingCancelRequests.error"] => limits.pending_cancel_requests_max:
         "Pending requests of a run to cancel other workflows."
-    ["limit.mutableStateActivityFailureSize.error"] => limits.activity_failure_size_max:
+    ["limit.mutableStateActivityFailureSize.error"] => limits.activity_failure_size_max as size:
         "Bytes of an activity's failure that a run keeps until the next attempt."
     ["frontend.searchAttributesNumberOfKeysLimit", "limit.searchAttributesNumberOfKeysLimit"] => limits.search_attributes_keys_max:
         "Search attributes of a run."
-    ["frontend.searchAttributesSizeOfValueLimit", "limit.searchAttributesSizeOfValueLimit"] => limits.search_attribute_value_max:
+    ["frontend.searchAttributesSizeOfValueLimit", "limit.searchAttributesSizeOfValueLimit"] => limits.search_attribute_value_max as size:
         "Bytes of one search attribute."
-    ["frontend.searchAttributesTotalSizeLimit", "limit.searchAttributesTotalSizeLimit"] => limits.search_attributes_total_max:
+    ["frontend.searchAttributesTotalSizeLimit", "limit.searchAttributesTotalSizeLimit"] => limits.search_attributes_total_max as size:
         "Bytes of all search attributes of a run."
     ["history.maximumSignalsPerExecution"] => limits.signals_per_execution_max:
         "Signals that a run receives."
     ["history.maximumBufferedEventsBatch"] => limits.buffered_events_max:
         "Events that wait while a workflow task runs. With more, the task fails."
-    ["history.maximumBufferedEventsSizeInBytes"] => limits.buffered_size_max:
+    ["history.maximumBufferedEventsSizeInBytes"] => limits.buffered_size_max as size:
         "Bytes of these events."
     ["history.defaultWorkflowTaskTimeout"] => limits.workflow_task_timeout_default:
         "The timeout of a workflow task if the start names none."
@@ -78,7 +79,7 @@ pub(super) const KEYS: &[Key] = keys! {
         "The shortest time between two runs of a chain, by a retry or by continue-as-new."
     ["history.maxInFlightUpdates"] => limits.updates_in_flight_max:
         "Updates of a run that have no outcome yet. 0 is no limit."
-    ["history.maxInFlightUpdatePayloads"] => limits.updates_in_flight_size_max:
+    ["history.maxInFlightUpdatePayloads"] => limits.updates_in_flight_size_max as size:
         "Bytes of a run's updates that are not accepted yet. 0 is no limit."
     ["history.maxTotalUpdates"] => limits.updates_total_max:
         "Updates of a run. 0 is no limit."
@@ -88,9 +89,9 @@ pub(super) const KEYS: &[Key] = keys! {
         "A speculative workflow task with more events is stored even if it had no result."
     ["history.enableWorkflowTaskCompletionPagination"] => limits.completion_pages_enabled:
         "The completion of a workflow task may come in pages."
-    ["history.workflowTaskCompletionBufferSizeLimit"] => limits.completion_size_max:
+    ["history.workflowTaskCompletionBufferSizeLimit"] => limits.completion_size_max as size:
         "Bytes of the commands of all pages but the last. 0 is no limit."
-    ["history.hostLevelCacheMaxSizeBytes"] => limits.cache_bytes_max:
+    ["history.hostLevelCacheMaxSizeBytes"] => limits.cache_bytes_max as size:
         "Estimated bytes of the executions that a server keeps in memory. Without it, they are 128 MB."
     ["history.longPollExpirationInterval"] => history_wait:
         "How long a request for new events of a history waits."
@@ -152,9 +153,9 @@ pub(super) const KEYS: &[Key] = keys! {
         "How long calls of apps may take to end before a stop or a hand-over."
     ["functions.eventChainMax"] => limits.event_chain_max, by set_event_chain_max:
         "A function's run starts after a pause if more runs in a row have led to its event."
-    ["streams.maxAppendSize"] => limits.stream_append_size_max:
+    ["streams.maxAppendSize"] => limits.stream_append_size_max as size:
         "Bytes of the messages of one append to a stream."
-    ["streams.maxSize"] => limits.stream_size_max:
+    ["streams.maxSize"] => limits.stream_size_max as size:
         "Bytes of the messages of a stream. A message counts for at least 8."
     ["streams.maxAppends"] => limits.stream_appends_max:
         "Appends to a stream. One commit deletes them all, and other commits wait for it."
@@ -167,7 +168,7 @@ pub(super) const KEYS: &[Key] = keys! {
 };
 
 fn set_blob_size(settings: &mut Settings, value: &Value) -> Result<(), Expected> {
-    let size = read(value)?;
+    let size = size(value)?;
     settings.limits.blob_size_error = size;
     settings.limits.job_value_size_max = size;
     // What holds payloads for a moment must have room for two of them, unless it has a setting of its own.
@@ -190,9 +191,14 @@ fn set_event_chain_max(settings: &mut Settings, value: &Value) -> Result<(), Exp
 }
 
 fn set_protected_namespaces(settings: &mut Settings, value: &Value) -> Result<(), Expected> {
-    let one = value.as_str().map(|name| vec![name.to_owned()]);
-    settings.limits.protected_namespaces =
-        one.or(read(value).ok()).ok_or("a list of namespaces")?;
+    settings.limits.protected_namespaces = match value.as_str() {
+        Some(text) => {
+            // The name of a namespace may itself have a comma.
+            let parts = text.split(',').map(str::trim).filter(|part| *part != text);
+            parts.chain([text]).map(str::to_owned).collect()
+        }
+        None => read(value).or(Err("a list of namespaces"))?,
+    };
     Ok(())
 }
 

@@ -18,11 +18,21 @@ pub(super) trait Setting: Sized {
     fn read(value: &Value) -> Result<Self, Expected>;
 }
 
+/// A number of bytes, or a text such as `"4MB"`.
+pub(super) fn size<T: Setting>(value: &Value) -> Result<T, Expected> {
+    let bytes = value.as_str().and_then(text::typed::size).map(Value::from);
+    read(bytes.as_ref().unwrap_or(value)).or(Err("a size such as 4MB, 4MiB or 4194304"))
+}
+
+fn whole_number(value: &Value) -> Option<i64> {
+    value.as_i64().or_else(|| text::typed::number(value.as_str()?))
+}
+
 macro_rules! numbers {
     ($($number:ty),*) => {$(
         impl Setting for $number {
             fn read(value: &Value) -> Result<Self, Expected> {
-                let number = value.as_i64().filter(|number| *number >= 0);
+                let number = whole_number(value).filter(|number| *number >= 0);
                 number.and_then(|number| number.try_into().ok()).ok_or("a whole number from 0")
             }
         }
@@ -33,7 +43,7 @@ numbers!(usize, u32, i32, i64);
 /// A share, from 0 to 1.
 impl Setting for f64 {
     fn read(value: &Value) -> Result<Self, Expected> {
-        value.as_f64().filter(|share| (0.0..=1.0).contains(share)).ok_or("a share")
+        value.as_f64().filter(|share| (0.0..=1.0).contains(share)).ok_or("a number from 0 to 1")
     }
 }
 
@@ -66,17 +76,24 @@ impl<T: Setting> Setting for Option<T> {
     }
 }
 
-/// Hosts.
+/// Hosts: a list, or a text with commas between them.
 impl Setting for Vec<String> {
     fn read(value: &Value) -> Result<Self, Expected> {
-        list(value, |entry| entry.as_str().map(str::to_owned)).ok_or("a list of hosts")
+        let is_name = |it: &&str| !it.is_empty() && !it.contains(char::is_whitespace);
+        let name = |it: &str| Some(it.trim()).filter(is_name).map(str::to_owned);
+        let names = match value.as_str() {
+            Some(text) => text.split(',').map(name).collect(),
+            None => list(value, |entry| entry.as_str().map(str::to_owned)),
+        };
+        names.ok_or("a list of hosts such as a.example.com,b.example.com")
     }
 }
 
 /// `[{"Pattern": "*.example.com:443", "AllowInsecure": false}]`.
 impl Setting for Vec<AllowedAddress> {
     fn read(value: &Value) -> Result<Self, Expected> {
-        list(value, address).ok_or("a list of {Pattern, AllowInsecure}")
+        list(value, address)
+            .ok_or(r#"a list such as [{"Pattern": "*.example.com:443", "AllowInsecure": false}]"#)
     }
 }
 

@@ -26,8 +26,8 @@ pub(super) enum ValueError {
     NoType(String),
     #[error("{0} is reserved by the system")]
     Reserved(String),
-    #[error("the value is not JSON: {cause}; quote strings, as in {name}='\"1s\"'")]
-    NoJson { name: String, cause: serde_json::Error },
+    #[error(transparent)]
+    Setting(#[from] server::dynamic_config::SettingError),
     #[error("give a span from 100ms to 36500d, such as 30s, 5m, 12h or 90d")]
     Span,
     #[error("give a span {GRACE_PERIODS_IN_WORDS}, or default")]

@@ -164,3 +164,39 @@ fn mistakes_are_refused() {
         assert!(parse(line).is_err(), "{line}");
     }
 }
+
+#[test]
+fn a_dynamic_setting_needs_no_json() {
+    let settings = |name: &str, text: &str| {
+        let (name, value) = parse_setting(&format!("{name}={text}")).unwrap();
+        let mut settings = crate::dynamic_config::Settings::default();
+        settings.set(&name, &value).unwrap();
+        settings
+    };
+    for (name, typed, json) in [
+        ("limit.blobSize.error", "4MB", "4000000"),
+        ("history.hostLevelCacheMaxSizeBytes", "1 MiB", "1048576"),
+        ("limit.historyCount.error", "10,000", "10000"),
+        ("functions.drainTimeout", "1s", "1"),
+        ("activity.enableCallbacks", "True", "true"),
+        ("history.enableChasm", "True", "true"),
+        ("frontend.httpAllowedHosts", "a.test, *.b.test", r#"["a.test", "*.b.test"]"#),
+        ("worker.protectedNamespaces", "on", r#"["on"]"#),
+    ] {
+        assert_eq!(settings(name, typed), settings(name, json), "{name}");
+    }
+}
+
+#[test]
+fn a_wrong_setting_gets_advice_for_its_type() {
+    for (typed, advice) in [
+        ("limit.blobSize.error=1s", "a size such as 4MB"),
+        ("limit.historyCount.error=4MB", "a whole number"),
+        ("functions.drainTimeout=soon", "a time such as"),
+        ("activity.enableCallbacks=maybe", "true or false"),
+        ("frontend.httpAllowedHosts=['a']", "double quotes"),
+    ] {
+        let error = parse_setting(typed).unwrap_err().to_string();
+        assert!(error.contains(advice), "{error}");
+    }
+}

@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use engine::search::search_attributes::{self, SearchAttributeType};
+use server::dynamic_config::{SettingError, Settings};
 
 use super::error::ValueError;
 
@@ -51,8 +52,26 @@ pub(super) fn parse_search_attribute(
 pub(super) fn parse_setting(text: &str) -> Result<(String, serde_json::Value), ValueError> {
     let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
     let (name, value) = pair.ok_or(ValueError::Form("KEY=JSON"))?;
-    match serde_json::from_str(&text::typed::json(value).unwrap_or(value.into())) {
-        Ok(value) => Ok((name.to_owned(), value)),
-        Err(cause) => Err(ValueError::NoJson { name: name.to_owned(), cause }),
-    }
+    let json = text::typed::json(value).unwrap_or(value.into());
+    let value = match serde_json::from_str(&json) {
+        Ok(value) => value,
+        Err(_) if is_bare(value) => bare_setting(name, value.trim())?,
+        Err(error) => return Err(text::typed::json_mistake(&json, &error).into()),
+    };
+    Ok((name.to_owned(), value))
+}
+
+/// Whether the text is a value such as `4MB`, `1s` or `True`, and no attempt at JSON.
+fn is_bare(text: &str) -> bool {
+    text.trim().starts_with(|first| !"[{\"'“‘".contains(first))
+}
+
+/// The type of the setting decides whether `on` is a truth value or a name.
+fn bare_setting(name: &str, text: &str) -> Result<serde_json::Value, SettingError> {
+    let checked = |value| match Settings::default().set(name, &value) {
+        Err(wrong @ SettingError::Value { .. }) => Err(wrong),
+        _ => Ok(value),
+    };
+    let truth = parse_truth_value(text).ok().and_then(|truth| checked(truth.into()).ok());
+    truth.map_or_else(|| checked(text.into()), Ok)
 }
