@@ -65,6 +65,7 @@ pub(crate) async fn list(
     let condition = read(&request.condition)
         .or_else(|_| read(&text::typed::plain_quotes(&request.condition)))
         .map_err(|error| WireError::invalid(error.to_string()))?;
+    condition.iter().try_for_each(Expression::check_patterns)?;
     let after = moment(&frontend, "after", &request.after)?.unwrap_or(Timestamp::MIN);
     let before = moment(&frontend, "before", &request.before)?.unwrap_or(Timestamp(i64::MAX));
     let (count, now) = (page_size(request.page_size, PAGE_MAX), frontend.node.clock.read().wall());

@@ -11,7 +11,7 @@ use proto::steadfast::api::v1 as own;
 
 use super::connect::Server;
 use super::context::remark;
-use super::error::{CommandError, Result};
+use super::error::{CommandError, Result, user_error};
 use super::page::{Style, printable};
 use super::print::{json, table};
 use crate::config::TextOrJson;
@@ -34,7 +34,7 @@ pub(super) async fn access(asked: &Access, style: Style) -> Result<String> {
                 Some(Purpose::Events) => own::KeyPurpose::Events,
                 Some(Purpose::Signing) => own::KeyPurpose::Signing,
             };
-            let secret = if key_stdin { password(true)? } else { String::new() };
+            let secret = if key_stdin { given_key()? } else { String::new() };
             let request = own::CreateApiKeyRequest {
                 name: bare(KEY, &name),
                 grants: roles,
@@ -159,9 +159,31 @@ fn password(from_stdin: bool) -> Result<String> {
     if !from_stdin {
         return Ok(Secret::password().expose().to_owned());
     }
+    given_line("password")
+}
+
+/// The first line of the standard input.
+fn given_line(what: &str) -> Result<String> {
     let mut line = String::new();
     stdin().read_line(&mut line).map_err(CommandError::unreadable("stdin"))?;
-    Ok(line.trim_end_matches(['\r', '\n']).to_owned())
+    match line.trim_end_matches(['\r', '\n']) {
+        "" => Err(nothing_given(what)),
+        line => Ok(line.to_owned()),
+    }
+}
+
+/// No key has spaces. For an empty one, the server would make a random key.
+fn given_key() -> Result<String> {
+    match given_line("key")?.trim_start_matches('\u{feff}').trim() {
+        "" => Err(nothing_given("key")),
+        key => Ok(key.to_owned()),
+    }
+}
+
+fn nothing_given(what: &str) -> CommandError {
+    user_error!(
+        "--{what}-stdin needs the {what} in the first line of the standard input, but that is empty"
+    )
 }
 
 fn grant(grant: &own::Grant) -> String {

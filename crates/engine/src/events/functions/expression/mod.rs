@@ -19,6 +19,8 @@ mod tree;
 mod value;
 mod work;
 
+use std::cell::{OnceCell, RefCell};
+
 use serde_json::{Map, Value as Json};
 
 use self::evaluation::Evaluation;
@@ -28,6 +30,8 @@ pub use self::tree::Variables;
 use self::tree::{Node, Read, Tree, TreeError};
 use self::value::Value;
 pub(crate) use self::work::Work;
+use crate::values::rejection::Rejection;
+use crate::values::time::Timestamp;
 
 const TEXT_MAX: usize = 4096;
 
@@ -82,6 +86,22 @@ impl Expression {
         (text.len() > TEXT_MAX || !text.trim().is_empty())
             .then(|| Self::compile(text, variables))
             .transpose()
+    }
+
+    /// For a search. [`Self::compile`] accepts any pattern, because stored expressions must stay readable.
+    ///
+    /// # Errors
+    /// INVALID_ARGUMENT if a constant pattern is not valid or too large, and so matches nothing.
+    pub fn check_patterns(&self) -> Result<(), Rejection> {
+        let (work, first) = (RefCell::new(Work::at(Timestamp::MIN)), OnceCell::new());
+        let failure =
+            |node: &Node| pattern::matches("", node.pattern()?, &mut work.borrow_mut()).err();
+        self.tree.root.any(&|node| failure(node).is_some_and(|it| first.set(it).is_ok()));
+        match first.into_inner() {
+            // An event may need only some of the patterns.
+            None | Some(Failure::TooMuchWork) => Ok(()),
+            Some(failure) => Err(Rejection::InvalidArgument(failure.to_string())),
+        }
     }
 
     /// Whether it reads this field of the event, or a part of it.

@@ -123,6 +123,17 @@ impl Node {
         test(self) || children.iter().any(|child| child.any(test))
     }
 
+    /// The pattern of a call of `matches`, if it is a constant.
+    pub(super) fn pattern(&self) -> Option<&str> {
+        let Self::Call(Function { operation: Operation::Matches, .. }, operands) = self else {
+            return None;
+        };
+        match operands.as_slice() {
+            [_, Self::Constant(Value::Text(pattern))] => Some(pattern),
+            _ => None,
+        }
+    }
+
     pub(super) fn reads_time(&self) -> bool {
         use Operation::{Now, NowMinus, NowPlus};
         matches!(self, Self::Call(Function { operation: Now | NowPlus | NowMinus, .. }, _))
