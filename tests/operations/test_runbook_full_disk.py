@@ -130,6 +130,16 @@ def test_status_names_a_full_disk(tmp_path, disk):
         (disk.place / "old-logs").write_bytes(bytes(shutil.disk_usage(disk.place).free - (8 << 20)))
         status = eventually(lambda: server.run("status", "--check", code=2))
         assert "are free on the server's disk" in status and "runbook full-disk" in status
+        disk.fill(None)
+        job = {"name": "large", "data": os.urandom(100_000).hex()}
+
+        def refusing():
+            request("POST", "/jobs/v1/default/q/add", job, address=server.http_address)
+            status = server.run("status")
+            return "refuses work" in status and status
+
+        status = eventually(refusing)
+        assert status.count("runbook full-disk") == 1 and "slow-or-failing" not in status and "failing-node" not in status, status
 
 
 async def test_full_disk(tmp_path, disk):

@@ -5,13 +5,14 @@ mod storage;
 use std::process::ExitCode;
 
 use self::storage::{seconds, size};
+use api::storage::problems::DISK_FILLS_UP;
 use engine::explain::plain;
 use engine::values::time::duration;
 use jiff::tz::TimeZone;
 use proto::steadfast::api::v1::{
     ClusterProblem, DescribeClusterRequest, DescribeClusterResponse, DescribeServerRequest,
     DescribeServerResponse, GetStatisticsRequest, Level, ListProblemsRequest, ListProblemsResponse,
-    Problem, RecurringKind, Sites, Text,
+    Problem, Reason, RecurringKind, Sites, Text,
 };
 use server::alerts::DISK_FREE_MIN;
 use text::duration::rounded;
@@ -47,10 +48,15 @@ pub(super) async fn status(context: &Context<'_>, asked: &StatusArguments) -> Re
     let mut rows = health.as_ref().map(problems_of_server).unwrap_or_default();
     let report = storage::read(context, health.is_some()).await;
     let of_storage = report.iter().flat_map(|report| &report.problems);
+    // A forecast says nothing new about a disk that is full.
+    let is_full = health.as_ref().is_some_and(|(server, _)| full_disk(server).is_some());
+    let of_storage = of_storage.filter(|problem| !(is_full && problem.reason == DISK_FILLS_UP));
     rows.extend(of_storage.map(|problem| Row::of(problem, Runbook::for_storage(problem))));
     let [workflows, jobs, functions] = match work(context).await {
         Ok((counts, problems)) => {
-            rows.extend(problems.iter().map(|problem| row(context, problem)));
+            let is_told = rows.iter().any(Row::is_refusal);
+            let is_new = |it: &&Problem| !(is_told && it.reason() == Reason::ServerRefusesWrites);
+            rows.extend(problems.iter().filter(is_new).map(|problem| row(context, problem)));
             counts
         }
         // A server in trouble may be unable to count, and then its trouble is the answer.
@@ -160,7 +166,18 @@ fn problems_of_server((server, cluster): &Health) -> Vec<Row> {
         command: Some(runbook::command(Runbook::SlowOrFailingServer)),
     });
     let of_cluster = cluster.problems.iter().map(|it| Row::of(it, Runbook::for_cluster(it)));
-    fault.into_iter().chain(full_disk(server)).chain(of_cluster).collect()
+    let mut rows = Vec::from_iter(fault.into_iter().chain(of_cluster));
+    if let Some(disk) = full_disk(server) {
+        match rows.iter_mut().find(|row| row.is_refusal()) {
+            // The full disk is the likely cause, so the two are one problem.
+            Some(refusal) => {
+                refusal.detail = format!("{} Everything that was accepted is safe.", disk.summary);
+                refusal.command = disk.command;
+            }
+            None => rows.insert(0, disk),
+        }
+    }
+    rows
 }
 
 fn full_disk(server: &DescribeServerResponse) -> Option<Row> {
@@ -299,6 +316,11 @@ impl Row {
             since: of_wire(problem.since),
             command: Some(runbook::command(help)),
         }
+    }
+
+    /// Whether the server or its cluster says that it accepts no changes.
+    fn is_refusal(&self) -> bool {
+        matches!(self.reason.as_str(), "ServerRefusesWork" | "ServerRefusesWrites")
     }
 
     fn json(&self) -> Json {
