@@ -371,8 +371,8 @@ def test_both_command_lines_take_the_same_flags_and_variables(pki, mutual):
     assert "PRIVATE" not in run(binary(), "why", "--help", **variables)[1]
     # The commands that `why` advises work as they are printed.
     assert temporal("workflow", "pause", "-w", "waits", "--reason", "r", *flags)[0] == 0
-    advice = re.search(r"temporal (workflow unpause .*)", run(binary(), "why", "waits", *flags)[1])
-    assert temporal(*advice[1].split())[0] == 0
+    advice = re.search(r"steadfast (workflow resume .*)", run(binary(), "why", "waits", *flags)[1])
+    assert run(binary(), *advice[1].split())[0] == 0
 
 
 async def test_keys_and_certificates_name_the_caller(pki, tmp_path):

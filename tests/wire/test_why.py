@@ -1,6 +1,5 @@
-"""The official command line accepts the commands that `steadfast why` advises, and they do what it says."""
+"""The commands that `steadfast why` advises run as they are printed, and do what it says."""
 
-import os
 import shlex
 import subprocess
 
@@ -13,27 +12,28 @@ from own_server import binary
 pytestmark = pytest.mark.ours
 
 # What a person writes in the place of the words in capitals.
-WORDS = {"DURATION": "2h", "REASON": "'it is fixed'"}
+WORDS = {"DURATION": "2h"}
 
 
-def advised(*about, program="temporal"):
+def advised(*about):
     """The commands in the answer, without the program's name."""
     answer = subprocess.run(
         [binary(), "why", *about, "--address", ADDRESS], capture_output=True, text=True, check=True
     )
     lines = [line.strip() for line in answer.stdout.splitlines()]
-    return [line.removeprefix(f"{program} ") for line in lines if line.startswith(f"{program} ")]
+    assert not any(line.startswith("temporal ") for line in lines), answer.stdout
+    commands = [line.removeprefix("steadfast ") for line in lines if line.startswith("steadfast ")]
+    return [command for command in commands if not command.startswith("runbook ")]
 
 
 def carry_out(command):
     for word, written in WORDS.items():
         command = command.replace(word, written)
-    words = [os.environ["TEMPORAL"], *shlex.split(command)]
+    words = [binary(), *shlex.split(command)]
     done = subprocess.run(words, capture_output=True, text=True)
     assert done.returncode == 0, f"{command}: {done.stderr}"
 
 
-@pytest.mark.needs("temporal")
 def test_a_failing_activity_is_retried_at_once_and_gets_more_time(w):
     patient = {"initial_interval": seconds(3000)}
     w.begin(c.activity("a", retry_policy=patient, schedule_to_close_timeout=seconds(3600)))
@@ -45,7 +45,6 @@ def test_a_failing_activity_is_retried_at_once_and_gets_more_time(w):
     assert w.poll_activity().attempt == 1
 
 
-@pytest.mark.needs("temporal")
 def test_an_activity_moves_from_a_mistyped_task_queue(w):
     w.begin(c.activity("first"), c.activity("a", queue=w.queue + "x"))
     w.poll_activity()
@@ -54,7 +53,6 @@ def test_an_activity_moves_from_a_mistyped_task_queue(w):
     assert w.poll_activity().activity_id == "a"
 
 
-@pytest.mark.needs("temporal")
 def test_a_paused_activity_continues(w):
     w.begin(c.activity("a"))
     w.call("PauseActivity", execution=w.execution(), id="a", identity="ops")
@@ -63,7 +61,6 @@ def test_a_paused_activity_continues(w):
     assert w.poll_activity().activity_id == "a"
 
 
-@pytest.mark.needs("temporal")
 def test_a_paused_workflow_continues(w):
     w.start()
     w.call("PauseWorkflowExecution", workflow_id=w.id, identity="ops")
@@ -72,7 +69,6 @@ def test_a_paused_workflow_continues(w):
     w.poll()
 
 
-@pytest.mark.needs("temporal")
 def test_a_failed_workflow_continues_before_its_failed_step_or_starts_again(w):
     w.begin(c.activity("a", retry_policy={"maximum_attempts": 1}))
     w.fail_activity(w.poll_activity(), application_failure("boom"))
@@ -86,7 +82,6 @@ def test_a_failed_workflow_continues_before_its_failed_step_or_starts_again(w):
     w.step(c.complete())
 
 
-@pytest.mark.needs("temporal")
 def test_a_workflow_continues_without_the_signal_that_breaks_its_code(w):
     w.begin()
     w.signal("approve", "wrong")
@@ -121,7 +116,6 @@ def test_the_id_of_a_run_leads_to_its_workflow(w):
     assert f"About the workflow {w.id}" in answer.stderr
 
 
-@pytest.mark.needs("temporal")
 def test_a_workflow_that_does_not_end_is_terminated(w):
     w.begin()
     w.cancel()
@@ -138,8 +132,8 @@ def test_a_paused_schedule_continues(w):
     }
     del schedule["action"]["start_workflow"]["request_id"]
     w.call("CreateSchedule", schedule_id=w.id, schedule=schedule, request_id="r")
-    (unpause,) = advised("--schedule-id", w.id, program="steadfast")
-    subprocess.run([binary(), *shlex.split(unpause)], check=True)
+    (unpause,) = advised("--schedule-id", w.id)
+    carry_out(unpause)
     described = w.call("DescribeSchedule", schedule_id=w.id)
     assert not described.schedule.state.paused
     w.call("DeleteSchedule", schedule_id=w.id)

@@ -6,6 +6,7 @@
 mod accepted;
 mod access;
 pub(crate) mod access_command;
+pub(crate) mod activity_command;
 mod alerts;
 mod app_url;
 pub(crate) mod audit;
@@ -44,6 +45,7 @@ mod tools;
 mod traces;
 mod values;
 pub(crate) mod work;
+pub(crate) mod workflow_command;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -398,7 +400,7 @@ pub(crate) struct Dev {
     )]
     pub search_attributes: Vec<(String, SearchAttributeType)>,
 
-    /// A setting by its name in Temporal's server, as KEY=JSON. Repeatable. Unknown ones are ignored.
+    /// A setting by its name in Temporal's server, as KEY=JSON. Values such as 4MB or 10s need no quotes. Repeatable. Unknown ones are ignored.
     #[arg(long = "dynamic-config-value", value_name = "KEY=JSON", value_parser = parse_setting)]
     #[arg(env = "STEADFAST_DYNAMIC_CONFIG_VALUE")]
     pub dynamic_config_values: Vec<(String, serde_json::Value)>,

@@ -264,12 +264,12 @@ impl Recurring {
         match (self.key.kind(), queue) {
             // To terminate the run of a cron workflow would end all later ones.
             (RecurringKind::CronWorkflow, _) => {
-                say(" Reset it with ").code("temporal workflow reset")
+                say(" Reset it with ").code("steadfast workflow reset")
             }
             (RecurringKind::CronFunction, _) => {
                 say(" End it with ").code("steadfast function cancel")
             }
-            (_, "") => say(" End it with ").code("temporal workflow terminate"),
+            (_, "") => say(" End it with ").code("steadfast workflow terminate"),
             _ => say(" End this job of the queue ")
                 .words(job_queue_link(queue))
                 .text(" with ")

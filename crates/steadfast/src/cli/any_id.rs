@@ -3,10 +3,10 @@
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use proto::steadfast::api::v1::{EventOutcome, FindWorkRequest, FoundWork, WorkKind};
 
+use super::advice::Target;
 use super::context::{Context, remark};
 use super::error::{CommandError, Result, user_error};
 use super::page::printable;
-use super::temporal::Target;
 use super::{event, find};
 
 /// How many matches are listed.

@@ -11,12 +11,12 @@ use proto::steadfast::jobs::v1::Refusal;
 use proto::temporal::api::errordetails::v1::NamespaceNotFoundFailure;
 use tonic::Status;
 
+use super::advice::{self, Target};
 use super::connect::{connect, failure};
 use super::error::{CommandError, Result, user_error};
 use super::json::{self, Json};
 use super::missing;
 use super::page::{Style, printable};
-use super::temporal::{self, Target};
 use crate::config::calling::Calling;
 use crate::config::{Remote, TextOrJson};
 
@@ -34,7 +34,7 @@ pub(super) struct Context<'a> {
 impl<'a> Context<'a> {
     pub(super) async fn open(calling: &'a Calling, style: Style) -> Result<Self> {
         let Calling { namespace, output, remote } = calling;
-        // Temporal's command line reads the same environment variables.
+        // A suggested command reads the same environment variables.
         let unless = |value: &str, variable: &str, default: &str| {
             let own = std::env::var(variable).unwrap_or_else(|_| default.to_owned());
             (value != own).then(|| value.to_owned())
@@ -42,8 +42,7 @@ impl<'a> Context<'a> {
         let place = Target {
             namespace: unless(namespace, "TEMPORAL_NAMESPACE", "default"),
             address: unless(&remote.address, "TEMPORAL_ADDRESS", "127.0.0.1:7233"),
-            tls: temporal::tls_flags(remote),
-            is_plain_by_default: remote.security.tls.is_none() && !remote.uses_tls(),
+            tls: advice::tls_flags(remote),
             ..Target::default()
         };
         Ok(Self {
@@ -91,7 +90,7 @@ impl<'a> Context<'a> {
         arguments: &[&str],
         flags: &[(&str, &str)],
     ) -> Option<String> {
-        temporal::own(name, arguments, flags, &self.place)
+        advice::own(name, arguments, flags, &self.place)
     }
 
     /// A time in the user's zone. It is empty without one.
@@ -142,6 +141,12 @@ impl JobCaller for Context<'_> {
     fn refused(_: &str, refusal: Refusal) -> CommandError {
         user_error!("{}", refusal.message)
     }
+}
+
+/// Who has made a change, for the history of a workflow.
+pub(super) fn identity() -> String {
+    let (user, host) = (whoami::username(), whoami::hostname());
+    format!("steadfast-cli:{}@{}", user.unwrap_or_default(), host.unwrap_or_default())
 }
 
 /// Writes to the standard output. False if the reader has enough, as `head` does.

@@ -1,4 +1,4 @@
-//! Reads the data of a job or an event: from an argument, a file or the standard input.
+//! Reads the data of a job, an event or a workflow: from an argument, a file or the standard input.
 
 use std::fs::File;
 use std::io::{self, Read, stdin};
@@ -21,20 +21,30 @@ pub(super) struct Given {
 impl Given {
     /// `None` if the user has given no data.
     pub(super) fn read(data: &Data) -> Result<Option<Self>> {
-        let file = data.data_file.as_deref();
-        let (source, text) = match (data.data.as_deref(), file) {
-            (None, None) => return Ok(None),
-            (Some(text), _) if text != "-" => ("the data".to_owned(), Ok(text.to_owned())),
-            (_, Some(file)) if file != Path::new("-") => {
-                (printable(&file.display().to_string()), File::open(file).and_then(text_of))
-            }
-            _ => ("the standard input".to_owned(), text_of(stdin())),
-        };
+        let typed = data.data.as_deref().map(|text| Self::of_argument("the data", text));
+        typed.or_else(|| data.data_file.as_deref().map(Self::of_file)).transpose()
+    }
+
+    pub(super) fn of_argument(name: &str, text: &str) -> Result<Self> {
+        match text {
+            "-" => Self::of_file(Path::new(text)),
+            _ => Self::new(name.to_owned(), Ok(text.to_owned())),
+        }
+    }
+
+    pub(super) fn of_file(file: &Path) -> Result<Self> {
+        if file == Path::new("-") {
+            return Self::new("the standard input".to_owned(), text_of(stdin()));
+        }
+        Self::new(printable(&file.display().to_string()), File::open(file).and_then(text_of))
+    }
+
+    fn new(source: String, text: io::Result<String>) -> Result<Self> {
         let text = text.map_err(CommandError::unreadable(&source))?;
         if text.trim().is_empty() {
             return Err(user_error!("{source} is empty; give JSON, such as {{}}"));
         }
-        Ok(Some(Self { source, text }))
+        Ok(Self { source, text })
     }
 
     pub(super) fn json(&self) -> Result<String> {

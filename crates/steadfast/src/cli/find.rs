@@ -7,7 +7,6 @@ use super::error::Result;
 use super::json::{Json, given, object};
 use super::listing::{Item, Listing};
 use super::table::Column::{self, Cut, Whole};
-use super::temporal;
 use super::words::{of_wire, rfc_3339, word};
 use crate::config::work::{Find, FoundKind};
 
@@ -67,7 +66,7 @@ pub(super) fn command(context: &Context<'_>, found: &FoundWork) -> Option<String
         WorkKind::JobScheduler => context.command("job schedulers", &[queue], &[]),
         WorkKind::Event => context.command("event show", &[id], &[]),
         WorkKind::EventName => context.command("event list", &[], &[("--name", id)]),
-        WorkKind::TaskQueue => temporal::describe_task_queue(id, &context.place),
+        WorkKind::TaskQueue => context.command("workflow list", &[], &[("--task-queue", id)]),
         WorkKind::Unspecified => None,
     }
 }

@@ -4,10 +4,12 @@ use client::Client;
 use engine::explain::problem::quoted;
 use engine::explain::similar;
 use proto::temporal::api::common::v1::WorkflowExecution;
+use proto::temporal::api::errordetails::v1::NamespaceNotFoundFailure;
 use proto::temporal::api::workflowservice::v1::{
     ListNamespacesRequest, ListSchedulesRequest, ListWorkflowExecutionsRequest,
 };
 use text::mistyped::alike;
+use tonic::{Code, Status};
 
 /// The server's own namespace. It is of no use to people.
 const SYSTEM: &str = "temporal-system";
@@ -19,6 +21,11 @@ const NAMESPACES_NAMED_MAX: usize = 5;
 const PAGE: i32 = 200;
 /// In how many other namespaces the id is searched.
 const NAMESPACES_MAX: usize = 20;
+
+/// Whether the namespace exists, but not what the call names in it.
+pub(super) fn is_missing(status: &Status) -> bool {
+    status.code() == Code::NotFound && client::detail::<NamespaceNotFoundFailure>(status).is_none()
+}
 
 /// Says where the workflow is, or which ids are like this one.
 pub(super) async fn workflow(client: &Client, namespace: &str, id: &str) -> Option<String> {

@@ -5,6 +5,8 @@
 //! May use all crates, and the rest of this one.
 
 mod access;
+mod activity;
+mod advice;
 mod alerts;
 mod any_id;
 mod audit;
@@ -29,6 +31,7 @@ mod migrate;
 mod missing;
 mod moving;
 mod page;
+mod payloads;
 mod print;
 mod quota;
 mod retention;
@@ -38,10 +41,11 @@ mod site;
 mod status;
 mod summary;
 mod table;
-mod temporal;
 mod web_ui;
 mod why;
 mod words;
+mod workers;
+mod workflow;
 
 use std::ffi::OsString;
 use std::io::{IsTerminal, Write, stderr, stdout};
@@ -179,6 +183,8 @@ async fn work(asked: &Work, style: page::Style) -> Result<ExitCode> {
         Work::Status(asked) => status::status(context, asked).await,
         Work::Why(asked) => why::why(context, asked).await,
         Work::Find(asked) => find::find(context, asked).await.map(succeeded),
+        Work::Workflow(asked) => workflow::workflow(context, &asked.command).await,
+        Work::Activity(asked) => activity::activity(context, &asked.command).await.map(succeeded),
         Work::Job(asked) => job::job(context, &asked.command).await,
         Work::Event(asked) => event::event(context, &asked.command).await.map(succeeded),
         Work::Function(asked) => function::function(context, &asked.command).await,

@@ -102,10 +102,10 @@ mod tests {
         };
         let tokyo = TimeZone::get("Asia/Tokyo").unwrap();
         let page = |colours| {
-            explanation(&why, &tokyo, Style { colours }, |_| Some("temporal retry".to_owned()))
+            explanation(&why, &tokyo, Style { colours }, |_| Some("steadfast retry".to_owned()))
         };
         let expected = "It fails with card \u{fffd}[2J refused\n  ! Since 2023-11-15 07:13:20 JST\n\n\
-                        What to do\n  1. Fix it.\n  2. Retry.\n     temporal retry\n";
+                        What to do\n  1. Fix it.\n  2. Retry.\n     steadfast retry\n";
         assert_eq!(page(false), expected);
         let coloured = page(true);
         assert!(coloured.starts_with("\x1b[1mIt fails"), "{coloured:?}");

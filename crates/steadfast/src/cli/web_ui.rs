@@ -7,7 +7,7 @@ use base::hosts::is_loopback;
 use client::Client;
 use proto::steadfast::api::v1::{DescribeCallerRequest, DescribeServerRequest, Role};
 
-use super::temporal::Target;
+use super::advice::Target;
 use crate::config::Remote;
 
 /// The address of the web UI without a path, if this machine can most likely open it.

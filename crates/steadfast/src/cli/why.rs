@@ -11,21 +11,21 @@ use proto::steadfast::api::v1::{
 };
 use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::enums::v1::EventType;
-use proto::temporal::api::errordetails::v1::NamespaceNotFoundFailure;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::workflowservice::v1::{
     GetWorkflowExecutionHistoryRequest, GetWorkflowExecutionHistoryReverseRequest,
 };
-use tonic::{Code, Status};
+use tonic::Status;
 use ui::Runbook;
 
+use super::advice::{self, Start, Target};
 use super::context::{Context, remark};
 use super::error::{CommandError, Result, user_error};
 use super::json::{Json, given, object};
+use super::missing::{self, is_missing};
 use super::page::{self, printable};
-use super::temporal::{self, Start, Target};
 use super::words::{of_wire, rfc_3339, word};
-use super::{NEEDS_ATTENTION, any_id, missing, runbook, schedule, web_ui};
+use super::{NEEDS_ATTENTION, any_id, runbook, schedule, web_ui};
 use crate::config::work::Why;
 
 /// A longer input is not repeated in a command.
@@ -142,10 +142,6 @@ async fn ask(context: &Context<'_>, target: &Target) -> Result<Explanation, Stat
     Ok(context.client.call(request).await?.explanation.unwrap_or_default())
 }
 
-fn is_missing(status: &Status) -> bool {
-    status.code() == Code::NotFound && client::detail::<NamespaceNotFoundFailure>(status).is_none()
-}
-
 fn actions(why: &Explanation) -> impl Iterator<Item = &Action> {
     why.next_steps.iter().filter_map(|step| step.action.as_ref())
 }
@@ -185,7 +181,7 @@ impl Answer {
     }
 
     fn command(&self, action: &Action) -> Option<String> {
-        temporal::command(action, &self.target)
+        advice::command(action, &self.target)
     }
 
     fn text(&self, context: &Context<'_>) -> String {
@@ -196,13 +192,7 @@ impl Answer {
             text.extend(self.origin.iter().map(|origin| format!("  {origin}{}\n", help.path())));
         }
         if let Some(page) = self.page(context) {
-            let is_ours =
-                |action| self.command(action).is_some_and(|it| it.starts_with("steadfast "));
-            let note = match actions(&self.why).all(is_ours) {
-                true => "The same with all steps, as a page:",
-                false => "Without the program temporal, use the buttons of this page:",
-            };
-            text += &format!("\n{note}\n  {page}\n");
+            text += &format!("\nThe same with all steps, as a page:\n  {page}\n");
         }
         text
     }
@@ -300,7 +290,7 @@ async fn not_found(context: &Context<'_>, target: &Target, is_any_kind: bool) ->
         meant = any_id::similar(context, id).await;
     }
     let list = match what {
-        "workflow" | "activity" | "schedule" => temporal::list(what, target),
+        "workflow" | "schedule" => context.command(&format!("{what} list"), &[], &[]),
         _ => context.command("find", &[id], &[]),
     };
     let known = meant.or(list.map(|list| format!("see {list}")));

@@ -1,4 +1,4 @@
-//! The flags that the commands for jobs, events and functions share (docs/guides/command-line.md).
+//! The flags that the commands for workflows, jobs, events and functions share (docs/guides/command-line.md).
 
 use std::path::PathBuf;
 
@@ -98,6 +98,20 @@ pub(crate) struct Data {
     /// A file with the data, or - for the standard input.
     #[arg(short = 'f', long = "file", value_name = "FILE", conflicts_with = "data")]
     pub data_file: Option<PathBuf>,
+}
+
+/// The arguments of a workflow, an activity, a signal or a query.
+#[derive(Debug, Clone, Args)]
+#[group(skip)]
+pub(crate) struct Input {
+    /// An argument as JSON, or - for the standard input. Repeat it for more arguments.
+    #[arg(short = 'i', long = "input", value_name = "JSON", allow_negative_numbers = true)]
+    pub values: Vec<String>,
+
+    /// A file with an argument, or - for the standard input. Repeatable.
+    #[arg(short = 'f', long = "file", alias = "input-file", value_name = "FILE")]
+    #[arg(conflicts_with = "values")]
+    pub input_files: Vec<PathBuf>,
 }
 
 /// An empty variable of a script must not turn a filter into "all".

@@ -24,6 +24,18 @@ const OF_SERVER: &[&str] = &[
     "auth",
 ];
 const OF_DOCTOR: &[&str] = &["config", "db-filename", "store", "port", "output"];
+/// The commands that the short help leaves out.
+const RARE_COMMANDS: &[&str] = &[
+    "test-server",
+    "server",
+    "site",
+    "cold",
+    "mcp",
+    "retention",
+    "completions",
+    "activity",
+    "batch",
+];
 /// A line of text about a flag has at most this many characters.
 const WIDTH: usize = 64;
 /// The place of the flags that a command has from its parent.
@@ -46,17 +58,17 @@ pub(crate) fn short_help(arguments: &[OsString]) -> StyledStr {
 
 fn shortened(command: Command) -> Command {
     let name = command.get_name().to_owned();
+    // `workflow start` only has the name of a server's command.
+    let has_settings = command.get_arguments().any(|flag| flag.get_id() == "db_filename");
+    let is_namesake = name == "start" && !has_settings;
     let about = first_sentence(command.get_about());
     command
         .about(about)
-        .hide(
-            ["test-server", "server", "site", "cold", "mcp", "retention", "completions"]
-                .contains(&name.as_str()),
-        )
+        .hide(RARE_COMMANDS.contains(&name.as_str()))
         .disable_help_subcommand(true)
         .disable_help_flag(true)
         .disable_version_flag(true)
-        .mut_args(|flag| short_flag(flag, &name))
+        .mut_args(|flag| short_flag(flag, if is_namesake { "" } else { &name }))
         .mut_subcommands(shortened)
 }
 
@@ -126,6 +138,12 @@ mod tests {
     #[test]
     fn each_fits_on_a_screen() {
         check(&CommandLine::command(), &[]);
+    }
+
+    #[test]
+    fn the_start_of_a_workflow_has_its_own_flags() {
+        let help = short_help(&["steadfast", "workflow", "start"].map(Into::into)).to_string();
+        assert!(help.contains(" --replace "), "{help}");
     }
 
     #[test]

@@ -2,12 +2,14 @@
 
 use clap::{Args, Subcommand, ValueEnum};
 
+use super::activity_command::ActivityCommand;
 use super::calling::{Calling, Limit, parse_text};
 use super::event_command::EventCommand;
 use super::function_command::FunctionCommand;
 use super::job_command::JobCommand;
 use super::retention_command::RetentionCommand;
 use super::schedule_command::ScheduleCommand;
+use super::workflow_command::WorkflowCommand;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Work {
@@ -31,6 +33,25 @@ Examples:
   steadfast find 1009
   steadfast find welcome --kind job,event -o json")]
     Find(Find),
+    /// List, start, signal, query, cancel and reset workflows.
+    #[command(
+        alias = "workflows",
+        after_help = "\
+Examples:
+  steadfast workflow start Order --task-queue shop --id order-1 --input '{\"total\": 42}'
+  steadfast workflow signal order-1 approve
+  steadfast workflow show order-1"
+    )]
+    Workflow(InNamespace<WorkflowCommand>),
+    /// Retry, pause and change pending activities.
+    #[command(
+        alias = "activities",
+        after_help = "\
+Examples:
+  steadfast activity retry 5 --workflow-id order-1
+  steadfast activity set 5 --workflow-id order-1 --start-to-close-timeout 10m"
+    )]
+    Activity(InNamespace<ActivityCommand>),
     /// List, add, retry and remove jobs, and manage their queues.
     #[command(
         alias = "jobs",
@@ -96,6 +117,8 @@ impl Work {
             Self::Status(StatusArguments { calling, .. })
             | Self::Why(Why { calling, .. })
             | Self::Find(Find { calling, .. })
+            | Self::Workflow(InNamespace { calling, .. })
+            | Self::Activity(InNamespace { calling, .. })
             | Self::Job(InNamespace { calling, .. })
             | Self::Event(InNamespace { calling, .. })
             | Self::Function(InNamespace { calling, .. })

@@ -8,8 +8,8 @@ use std::os::unix::fs::{OpenOptionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use self::template::{Project, name};
+use super::advice::quoted;
 use super::page::printable;
-use super::temporal::quoted;
 use crate::config::init::{Init, Kind};
 
 /// The script that installs, runs and tests a project.

@@ -6,10 +6,10 @@ use proto::steadfast::api::v1::{
 };
 use proto::temporal::api::workflowservice::v1::DescribeScheduleRequest;
 
+use crate::cli::advice::quoted;
 use crate::cli::context::Context;
 use crate::cli::error::{Result, user_error};
 use crate::cli::missing::did_you_mean;
-use crate::cli::temporal::quoted;
 use crate::config::schedule_command::Named;
 
 pub(super) const PAGE_MAX: usize = 1000;

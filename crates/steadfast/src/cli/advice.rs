@@ -1,14 +1,14 @@
-//! The commands that do what an explanation advises: those of Temporal's command line, and for jobs, functions and schedules our own.
+//! The commands that do what an explanation advises.
 
 use std::path::PathBuf;
 
-use api::RETRIER;
 use proto::steadfast::api::v1::{Action, ActionKind};
 
+use super::json::given;
 use super::page::is_unprintable;
 use crate::config::Remote;
 
-/// What a command is for, and which of its flags are not the defaults of Temporal's command line.
+/// What a command is for, and which of its flags are not the defaults.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Target {
     pub workflow_id: String,
@@ -21,13 +21,11 @@ pub(super) struct Target {
     pub scheduler_id: String,
     pub function_run_id: String,
     pub function_id: String,
-    /// `None` if Temporal's command line uses the same ones by itself.
+    /// `None` if the command uses the same ones by itself.
     pub namespace: Option<String>,
     pub address: Option<String>,
     /// The words that make it use TLS as this command does.
     pub tls: Vec<String>,
-    /// Whether this program needs none of them. Unlike Temporal's, it sends a key to this machine in plain text.
-    pub is_plain_by_default: bool,
     /// What to start again.
     pub start: Option<Start>,
     /// The end of the workflow task to which a reset leads.
@@ -50,67 +48,88 @@ pub(super) fn command(action: &Action, target: &Target) -> Option<String> {
     let execution = action.execution.as_ref();
     let workflow_id = execution.map_or(&target.workflow_id, |other| &other.workflow_id);
     let run_id = execution.map_or(&target.run_id, |other| &other.run_id);
-    let is_own = execution.is_none();
-    let workflow = [("--workflow-id", workflow_id.as_str()), ("--run-id", run_id)];
-    let activity = [("--activity-id", action.name.as_str()), workflow[0], workflow[1]];
-    let line = match action.kind() {
-        // The next attempt may begin before the user acts. With this identity, the server does not interrupt it.
-        ActionKind::RetryActivity => {
-            Line::new("activity reset").flags([("--identity", RETRIER)]).flags(activity)
-        }
-        ActionKind::ChangeActivityOptions => Line::new("activity update-options")
-            .flags(activity)
-            .option(&format!("--{}", action.option.replace('_', "-")), &action.value, "DURATION"),
-        ActionKind::UnpauseActivity => Line::new("activity unpause").flags(activity),
-        ActionKind::UnpauseWorkflow => Line::new("workflow unpause").flags(workflow),
-        ActionKind::SignalWorkflow => {
-            let line = Line::new("workflow signal").flags(workflow);
-            line.flags([("--name", &*action.name)]).blank("--input", "JSON")
-        }
-        ActionKind::TerminateWorkflow => Line::new("workflow terminate").flags(workflow),
-        ActionKind::ResetWorkflow => {
-            let line = Line::new("workflow reset").flags(workflow);
-            let line = match target.reset_to.filter(|_| action.event_id > 0) {
-                Some(event) => line.flags([("--event-id", &*event.to_string())]),
-                None => line.blank("--event-id", "EVENT"),
-            };
-            let excluded = if action.without_signals { "Signal" } else { "" };
-            line.flags([("--reapply-exclude", excluded)]).blank("--reason", "REASON")
-        }
-        ActionKind::StartAgain if workflow_id.is_empty() => Line::new("activity start")
-            .flags([("--activity-id", &*target.activity_id)])
-            .blank("--type", "TYPE")
-            .blank("--task-queue", "QUEUE")
-            .blank("--start-to-close-timeout", "DURATION")
-            .blank("--input", "JSON"),
-        ActionKind::StartAgain => {
-            let line = Line::new("workflow start").flags([workflow[0]]);
-            match target.start.as_ref().filter(|_| is_own) {
-                Some(start) => {
-                    let policy = if start.replaces { "TerminateExisting" } else { "" };
-                    let flags = [
-                        ("--type", start.workflow_type.as_str()),
-                        ("--task-queue", &start.task_queue),
-                        ("--id-conflict-policy", policy),
-                    ];
-                    let input = start.input.iter().map(|input| ("--input", input.as_str()));
-                    line.flags(flags.into_iter().chain(input))
-                }
-                None => line.blank("--type", "TYPE").blank("--task-queue", "QUEUE"),
-            }
-        }
-        ActionKind::ChangeVersion => Line::new("workflow update-options")
-            .flags(workflow)
-            .flags([("--versioning-override-behavior", "pinned")])
-            .blank("--versioning-override-deployment-name", "DEPLOYMENT")
-            .blank("--versioning-override-build-id", "BUILD"),
-        _ => return own_command(action, target),
+    let (run, name) = (("--run-id", run_id.as_str()), action.name.as_str());
+    let on_workflow =
+        |verb, flags: &[(&str, &str)]| own(verb, &[workflow_id], &[&[run], flags].concat(), target);
+    let on_activity = |verb, flags: &[(&str, &str)]| {
+        own(
+            verb,
+            &[name],
+            &[&[("--workflow-id", workflow_id.as_str()), run], flags].concat(),
+            target,
+        )
     };
-    line.on(target).0
+    match action.kind() {
+        ActionKind::RetryActivity => on_activity("activity retry", &[]),
+        ActionKind::UnpauseActivity => on_activity("activity resume", &[]),
+        ActionKind::ChangeActivityOptions => {
+            let (flag, value) = option(action);
+            on_activity("activity set", &[(&flag, value)])
+        }
+        ActionKind::UnpauseWorkflow => on_workflow("workflow resume", &[]),
+        ActionKind::TerminateWorkflow => on_workflow("workflow terminate", &[]),
+        ActionKind::SignalWorkflow => {
+            let name = given(name).unwrap_or("NAME");
+            own("workflow signal", &[workflow_id, name], &[run, ("--input", "JSON")], target)
+        }
+        ActionKind::ResetWorkflow => {
+            let event = target.reset_to.filter(|_| action.event_id > 0).map(|it| it.to_string());
+            let verb = match action.without_signals {
+                true => "workflow reset --without-signals",
+                false => "workflow reset",
+            };
+            on_workflow(verb, &[("--event-id", event.as_deref().unwrap_or("EVENT"))])
+        }
+        ActionKind::ChangeVersion => {
+            on_workflow("workflow pin", &[("--deployment", "DEPLOYMENT"), ("--build-id", "BUILD")])
+        }
+        ActionKind::StartAgain if workflow_id.is_empty() => start_activity(target),
+        ActionKind::StartAgain => start_workflow(
+            workflow_id,
+            target.start.as_ref().filter(|_| execution.is_none()),
+            target,
+        ),
+        _ => for_other_work(action, target),
+    }
+}
+
+/// The flag of `activity set`, and its value. An action that names no option moves the activity.
+fn option(action: &Action) -> (String, &str) {
+    let (name, blank) = match action.option.as_str() {
+        "" | "task_queue" => ("task_queue", "QUEUE"),
+        name @ "retry_maximum_attempts" => (name, "COUNT"),
+        timeout => (timeout, "DURATION"),
+    };
+    (format!("--{}", name.replace('_', "-")), given(&action.value).unwrap_or(blank))
+}
+
+fn start_workflow(id: &str, start: Option<&Start>, target: &Target) -> Option<String> {
+    let Some(start) = start else {
+        return own(
+            "workflow start",
+            &["TYPE"],
+            &[("--task-queue", "QUEUE"), ("--id", id)],
+            target,
+        );
+    };
+    let mut flags = vec![("--task-queue", start.task_queue.as_str()), ("--id", id)];
+    flags.extend(start.input.iter().map(|input| ("--input", input.as_str())));
+    let verb = if start.replaces { "workflow start --replace" } else { "workflow start" };
+    own(verb, &[&start.workflow_type], &flags, target)
+}
+
+fn start_activity(target: &Target) -> Option<String> {
+    let flags = [
+        ("--task-queue", "QUEUE"),
+        ("--id", &target.activity_id),
+        ("--start-to-close-timeout", "DURATION"),
+        ("--input", "JSON"),
+    ];
+    own("activity start", &["TYPE"], &flags, target)
 }
 
 /// The command for an action on jobs, functions or schedules.
-fn own_command(action: &Action, target: &Target) -> Option<String> {
+fn for_other_work(action: &Action, target: &Target) -> Option<String> {
     let job = action.job.as_ref();
     let (queue, id) = job.map_or((&target.job_queue, &target.job_id), |job| (&job.queue, &job.id));
     let name = action.name.as_str();
@@ -142,29 +161,19 @@ pub(super) fn own(
 ) -> Option<String> {
     let line = Line(Some(format!("steadfast {name}")));
     let flags = flags.iter().copied();
-    let tls = if target.is_plain_by_default { Vec::new() } else { target.tls.clone() };
-    let target = &Target { tls, ..target.clone() };
     match arguments.iter().any(|argument| argument.starts_with('-')) {
         true => line.flags(flags).on(target).words(&["--"]).words(arguments).0,
         false => line.words(arguments).flags(flags).on(target).0,
     }
 }
 
-pub(super) fn describe_task_queue(name: &str, target: &Target) -> Option<String> {
-    Line::new("task-queue describe").flags([("--task-queue", name)]).on(target).0
-}
-
-/// The command that lists workflows, activities or schedules.
-pub(super) fn list(what: &str, target: &Target) -> Option<String> {
-    Line::new(&format!("{what} list")).on(target).0
-}
-
-/// The TLS flags for Temporal's command line. Keys are never printed.
+/// The TLS flags that a suggested command needs. Keys are never printed.
 pub(super) fn tls_flags(remote: &Remote) -> Vec<String> {
     let security = &remote.security;
     if !remote.uses_tls() {
-        // With a key, it would switch TLS on.
-        return security.api_key().map(|_| "--tls=false".to_owned()).into_iter().collect();
+        // A key may switch TLS on, unless the user has said otherwise.
+        let is_needed = security.tls.is_some() && security.api_key().is_some();
+        return is_needed.then(|| "--tls=false".to_owned()).into_iter().collect();
     }
     let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
     let flags = [
@@ -188,10 +197,6 @@ pub(super) fn tls_flags(remote: &Remote) -> Vec<String> {
 struct Line(Option<String>);
 
 impl Line {
-    fn new(command: &str) -> Self {
-        Self(Some(format!("temporal {command}")))
-    }
-
     /// Flags with their values. Those without a value are left out.
     fn flags<'v>(self, flags: impl IntoIterator<Item = (&'v str, &'v str)>) -> Self {
         let given = flags.into_iter().filter(|(_, value)| !value.is_empty());
@@ -200,7 +205,7 @@ impl Line {
             Some(word) if value.starts_with('-') => {
                 Self(line.0.map(|line| format!("{line} {flag}={word}")))
             }
-            Some(word) => line.blank(flag, &word),
+            Some(word) => Self(line.0.map(|line| format!("{line} {flag} {word}"))),
             None => Self(None),
         })
     }
@@ -217,16 +222,6 @@ impl Line {
     fn words(self, words: &[&str]) -> Self {
         let add = |line: String, word: &&str| Some(format!("{line} {}", quoted(word)?));
         Self(self.0.and_then(|line| words.iter().try_fold(line, add)))
-    }
-
-    /// A flag with its value, or with a word for the user to replace.
-    fn option(self, flag: &str, value: &str, word: &str) -> Self {
-        if value.is_empty() { self.blank(flag, word) } else { self.flags([(flag, value)]) }
-    }
-
-    /// A flag with a value that stays as it is.
-    fn blank(self, flag: &str, value: &str) -> Self {
-        Self(self.0.map(|line| format!("{line} {flag} {value}")))
     }
 }
 
@@ -252,7 +247,7 @@ mod tests {
     fn only_what_is_not_the_default_is_said() {
         let target = Target { workflow_id: "order 1".to_owned(), ..Target::default() };
         let retry = action(ActionKind::RetryActivity, "5");
-        let short = "temporal activity reset --identity steadfast-retry --activity-id 5 --workflow-id 'order 1'";
+        let short = "steadfast activity retry 5 --workflow-id 'order 1'";
         assert_eq!(command(&retry, &target).as_deref(), Some(short));
         let target = Target {
             run_id: "r".to_owned(),
@@ -264,6 +259,32 @@ mod tests {
         assert_eq!(command(&retry, &target), Some(long));
     }
 
+    #[test]
+    fn the_parser_accepts_the_command_for_each_action() {
+        let options = [
+            "",
+            "task_queue",
+            "retry_maximum_attempts",
+            "heartbeat_timeout",
+            "start_to_close_timeout",
+            "schedule_to_close_timeout",
+        ];
+        let kinds = Vec::from_iter((1..).map_while(|number| ActionKind::try_from(number).ok()));
+        for id in ["a", "-a"] {
+            let [workflow_id, schedule_id, job_queue, job_id] = [id; 4].map(str::to_owned);
+            let target =
+                Target { workflow_id, schedule_id, job_queue, job_id, ..Target::default() };
+            for (kind, option) in kinds.iter().flat_map(|kind| options.map(|it| (*kind, it))) {
+                let advised = Action { option: option.to_owned(), ..action(kind, id) };
+                let line = command(&advised, &target).unwrap();
+                let line =
+                    line.replace("DURATION", "1h").replace("COUNT", "3").replace("EVENT", "4");
+                let read = crate::config::CommandLine::read(line.split(' ').map(Into::into));
+                assert!(line.starts_with("steadfast ") && read.is_ok(), "{line}: {read:?}");
+            }
+        }
+    }
+
     /// With another timeout, the command would end an activity that only needs more time between its heartbeats.
     #[test]
     fn a_timeout_is_changed_by_its_own_name() {
@@ -272,13 +293,13 @@ mod tests {
             option: "heartbeat_timeout".to_owned(),
             ..action(ActionKind::ChangeActivityOptions, "5")
         };
-        let expected = "temporal activity update-options --activity-id 5 --workflow-id order-1 \
+        let expected = "steadfast activity set 5 --workflow-id order-1 \
                         --heartbeat-timeout DURATION";
         assert_eq!(command(&change, &target).as_deref(), Some(expected));
     }
 
     #[test]
-    fn jobs_and_functions_get_our_own_commands() {
+    fn jobs_and_functions_get_commands() {
         let target =
             Target { job_queue: "mail".to_owned(), job_id: "7".to_owned(), ..Target::default() };
         for (kind, name, expected) in [
@@ -304,8 +325,7 @@ mod tests {
             let target = Target { workflow_id: id.to_owned(), ..Target::default() };
             command(&action(ActionKind::SignalWorkflow, "go"), &target)
         };
-        let expected =
-            r"temporal workflow signal --workflow-id ''\''; rm x' --name go --input JSON";
+        let expected = r"steadfast workflow signal ''\''; rm x' go --input JSON";
         assert_eq!(signal("'; rm x").as_deref(), Some(expected));
         assert_eq!(signal("a\nb"), None);
         assert_eq!(signal("a\u{202e}b"), None);
@@ -319,7 +339,7 @@ mod tests {
             run_id: String::new(),
         };
         let retry = Action { execution: Some(execution), ..action(ActionKind::RetryActivity, "5") };
-        let expected = "temporal activity reset --identity steadfast-retry --activity-id 5 --workflow-id nightly-7";
+        let expected = "steadfast activity retry 5 --workflow-id nightly-7";
         assert_eq!(command(&retry, &target).as_deref(), Some(expected));
         let trigger = command(&action(ActionKind::TriggerSchedule, ""), &target);
         assert_eq!(trigger.as_deref(), Some("steadfast schedule run nightly --kind schedule"));
