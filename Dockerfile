@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# The server's image (docs/operate/deployment.md#the-image): docker build --tag steadfast:0.1.0 .
+# The server's image (docs/operate/deployment.md#docker): docker build --tag steadfast:0.1.0 .
 
 # `release`, or `trained` for a program that needs less CPU (docs/reference/performance.md#a-trained-build).
 ARG BUILD=release

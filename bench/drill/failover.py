@@ -1,4 +1,4 @@
-"""Measures how long workflows, jobs and functions pause after each failure, and prints the tables of docs/operate/failover.md.
+"""Measures how long workflows, jobs and functions pause after each failure, and prints the tables of docs/operate/cluster.md#failover-what-happens-when-a-node-or-the-database-crashes.
 
 The server is that in STEADFAST_BINARY, or the newest build. The exit code is 1 if work was lost or doubled.
 """

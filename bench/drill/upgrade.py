@@ -1,4 +1,4 @@
-"""Upgrades three nodes one after the other under load, as docs/operate/operations.md says, and then rolls them back.
+"""Upgrades three nodes one after the other under load, as docs/operate/cluster.md says, and then rolls them back.
 
 The new server is that in STEADFAST_BINARY, or the newest build. The exit code is 1 if work was lost or doubled, or a node has failed.
 """

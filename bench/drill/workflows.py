@@ -13,7 +13,7 @@ from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import KeepAliveConfig, RPCError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
-# Only a timeout brings a task back that was lost on its way to the worker (docs/operate/failover.md#what-only-a-timeout-ends).
+# Only a timeout brings a task back that was lost on its way to the worker (docs/reference/cluster.md#tasks-lost-in-transit).
 TIMEOUT = timedelta(seconds=3)
 
 

@@ -1,4 +1,4 @@
-"""Clients leave a silent node, and spread over the nodes again (docs/operate/load-balancer.md)."""
+"""Clients leave a silent node, and spread over the nodes again (docs/operate/cluster.md#set-up-a-load-balancer)."""
 
 import asyncio
 import http.client

@@ -1,4 +1,4 @@
-"""Nodes with a cold store (docs/operate/cold-store.md#in-a-cluster)."""
+"""Nodes with a cold store (docs/reference/storage.md#in-a-cluster)."""
 
 import signal
 

@@ -1,4 +1,4 @@
-"""A changed retention reaches the shards of all nodes (docs/operate/retention.md)."""
+"""A changed retention reaches the shards of all nodes (docs/operate/storage.md)."""
 
 from client import eventually
 from cold import LOW_MINIMUM, finished, run

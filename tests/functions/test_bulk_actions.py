@@ -1,4 +1,4 @@
-"""Actions on many jobs or function runs (docs/guides/act-on-many.md)."""
+"""Actions on many jobs or function runs (docs/guides/bulk-actions.md)."""
 
 import json
 import signal

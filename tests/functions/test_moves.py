@@ -1,4 +1,4 @@
-"""Workers of Connect leave a silent node, and move when their connection is old (docs/operate/load-balancer.md)."""
+"""Workers of Connect leave a silent node, and move when their connection is old (docs/operate/cluster.md#set-up-a-load-balancer)."""
 
 import signal
 import subprocess

@@ -1,4 +1,4 @@
-"""Pause, resume and reruns, with the real SDK and kill -9 (docs/guides/functions.md#pause)."""
+"""Pause, resume and reruns, with the real SDK and kill -9 (docs/guides/functions.md#pause-and-resume-a-function)."""
 
 import grpc
 import pytest

@@ -1,4 +1,4 @@
-"""A replay runs each piece of failed work once (docs/guides/act-on-many.md#replay)."""
+"""A replay runs each piece of failed work once (docs/reference/bulk-actions.md#replay)."""
 
 import json
 import uuid

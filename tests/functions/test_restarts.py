@@ -1,4 +1,4 @@
-"""A planned stop and a hand-over let the calls end that are under way (docs/guides/functions.md#restarts)."""
+"""A planned stop and a hand-over let the calls end that are under way (docs/reference/functions.md#restarts)."""
 
 from http.client import HTTPConnection
 

@@ -1,4 +1,4 @@
-"""The filters of runs and events (docs/guides/functions.md#find-runs, docs/guides/events.md#finding)."""
+"""The filters of runs and events (docs/guides/functions.md#find-runs, docs/reference/events.md#searching)."""
 
 from client import eventually
 from shop import PATIENCE

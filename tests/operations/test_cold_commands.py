@@ -1,4 +1,4 @@
-"""`steadfast cold check`, `recall`, `purge` and `find` (docs/operate/cold-store.md)."""
+"""`steadfast cold check`, `recall`, `purge` and `find` (docs/operate/storage.md#move-old-histories-to-s3-the-cold-store)."""
 
 import json
 

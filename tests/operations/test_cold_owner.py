@@ -1,4 +1,4 @@
-"""Which database may change a bucket (docs/operate/cold-store.md#the-owner-of-a-bucket)."""
+"""Which database may change a bucket (docs/reference/storage.md#the-owner-of-a-bucket)."""
 
 import shutil
 import sqlite3

@@ -1,4 +1,4 @@
-"""A server with `--cold-store`: its flags, what its clients see, and buckets that fail (docs/operate/cold-store.md)."""
+"""A server with `--cold-store`: its flags, what its clients see, and buckets that fail (docs/operate/storage.md#move-old-histories-to-s3-the-cold-store)."""
 
 import json
 import threading

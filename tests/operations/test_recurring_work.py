@@ -1,4 +1,4 @@
-"""One rule for all that recurs, and its RPCs (docs/operate/alerts.md#recurring-work)."""
+"""One rule for all that recurs, and its RPCs (docs/reference/alerts.md#recurring-work)."""
 
 import json
 import sqlite3

@@ -1,4 +1,4 @@
-"""Retention and the settings for archival, on both stores (docs/operate/retention.md)."""
+"""Retention and the settings for archival, on both stores (docs/operate/storage.md)."""
 
 import json
 import re

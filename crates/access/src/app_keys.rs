@@ -1,4 +1,4 @@
-//! The keys of apps: event keys and signing keys (docs/guides/functions.md#keys). They are API keys with a purpose, and only work on the
+//! The keys of apps: event keys and signing keys (docs/guides/functions.md#set-the-event-key-and-signing-key). They are API keys with a purpose, and only work on the
 //! paths that look for them.
 
 use base::digest::{Digest, hex};

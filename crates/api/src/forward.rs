@@ -1,4 +1,4 @@
-//! Calls that another node must answer (docs/operate/cluster.md#requests).
+//! Calls that another node must answer (docs/reference/cluster.md#requests).
 //!
 //! Each call runs on the node that has got it. If the handler needs what another node has, it fails with a [`Redirect`] before it
 //! has changed anything. The same encoded request then goes to that node, with the caller that this one has checked. So no handler

@@ -1,4 +1,4 @@
-//! Begins the span of a call, and says who calls and about what (docs/operate/traces.md#spans).
+//! Begins the span of a call, and says who calls and about what (docs/reference/traces.md#spans).
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
 //! Tells from the head of a request whether the server knows its sender, so that strangers cannot take the memory for large
-//! requests (docs/operate/access-control.md#refusals). This admits nothing: each route still checks its caller.
+//! requests (docs/operate/access-control.md#debug-request-unauthorized-permission-denied). This admits nothing: each route still checks its caller.
 
 use std::sync::Arc;
 

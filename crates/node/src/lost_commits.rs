@@ -1,4 +1,4 @@
-//! When the store may last have lost commits that workers have seen (docs/operate/failover.md#workers).
+//! When the store may last have lost commits that workers have seen (docs/reference/cluster.md#workers-after-lost-commits).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Whether this node's clients are better off on any other node (docs/operate/cluster.md#a-node-that-is-cut-off).
+//! Whether this node's clients are better off on any other node (docs/reference/cluster.md#network-partitions).
 
 use super::Peers;
 

@@ -196,7 +196,7 @@ impl Peers {
     }
 
     /// Returns when all that this node has read from memory so far is known to have been up to date
-    /// (docs/operate/cluster.md#answers-rest-on-the-lease). That is at once, unless its commits are late.
+    /// (docs/reference/cluster.md#ownership). That is at once, unless its commits are late.
     ///
     /// # Errors
     /// The store is unavailable, or other nodes have taken this one's place.
@@ -225,7 +225,7 @@ impl Peers {
         let _ = timeout(LAST_CALLS_TIME, self.calls.closed()).await;
     }
 
-    /// Whether this node gives its shards away, because it has lost other nodes (docs/operate/cluster.md#a-node-that-is-cut-off).
+    /// Whether this node gives its shards away, because it has lost other nodes (docs/reference/cluster.md#network-partitions).
     pub fn is_cut_off(&self) -> bool {
         self.is_cut_off.load(Ordering::Relaxed)
     }

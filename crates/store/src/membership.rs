@@ -1,4 +1,4 @@
-//! What the nodes of a cluster know of each other through their store (docs/operate/cluster.md#ownership).
+//! What the nodes of a cluster know of each other through their store (docs/reference/cluster.md#ownership).
 //!
 //! The store only keeps the facts and refuses the writes of a node that is gone. The server decides whom to fence, and which
 //! shards to take or to hand over.

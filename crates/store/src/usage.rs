@@ -1,4 +1,4 @@
-//! What takes the room in a store (docs/operate/storage.md#how-it-is-measured).
+//! What takes the room in a store (docs/reference/storage.md#how-it-is-measured).
 //!
 //! Commits count nothing for it. The numbers of runs are those of the table `counts`. Bytes come from many short reads, each in a
 //! transaction of its own. A table is split into *strata* along an index, until each has few rows or there are enough of them. Then

@@ -1,5 +1,5 @@
 //! Decides whether the certificate of another program is trusted, as OpenSSL does for `psql` and `curl`
-//! (docs/operate/tls.md#which-certificates-are-accepted). It may use no other crate of the workspace.
+//! (docs/reference/security.md#which-certificates-are-accepted). It may use no other crate of the workspace.
 //!
 //! [`Authorities`] checks a chain. [`Verifier`] does so in a client's handshake, and compares the host.
 

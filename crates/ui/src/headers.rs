@@ -1,4 +1,4 @@
-//! The headers with which browsers protect visitors (docs/operate/sign-in.md#headers).
+//! The headers with which browsers protect visitors (docs/reference/security.md#browser-protections).
 
 use axum::http::{HeaderMap, HeaderValue};
 

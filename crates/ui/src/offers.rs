@@ -1,4 +1,4 @@
-//! A page offers only what the visitor may do (docs/operate/sign-in.md#pages-and-roles). The templates write all links and forms.
+//! A page offers only what the visitor may do (docs/reference/security.md#pages-and-roles). The templates write all links and forms.
 //! This module takes out those whose route would refuse the visitor, so that no page can forget it.
 //!
 //! The templates escape `<`, `>` and `"` in all texts and attributes, so data cannot look like a tag.

@@ -1,5 +1,5 @@
 //! Declares pages. There is no other way to add one, so each page and each form says what it needs
-//! (docs/operate/sign-in.md#pages-and-roles).
+//! (docs/reference/security.md#pages-and-roles).
 
 use crate::kit::account::{Account, Need};
 use crate::kit::api::Server;

@@ -31,7 +31,7 @@ site:
   # True while the other site works. The chart then runs no migration, and replaces all pods at once, because none becomes ready.
   waits: false
 
-# Moves the histories of closed runs into object storage (docs/operate/cold-store.md). `config` has cold-after and cold-keep.
+# Moves the histories of closed runs into object storage (docs/operate/storage.md#move-old-histories-to-s3-the-cold-store). `config` has cold-after and cold-keep.
 coldStore:
   # Such as s3://BUCKET/PREFIX. A file:// folder needs a volume that all pods share: see extraVolumes.
   urls: []

@@ -1,4 +1,4 @@
-// Temporal's own web UI as a client of a server with TLS and access control (docs/operate/access-control.md#temporals-web-ui).
+// Temporal's own web UI as a client of a server with TLS and access control (docs/reference/security.md#temporals-web-ui).
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

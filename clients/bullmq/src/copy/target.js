@@ -11,7 +11,7 @@ const IDS_MAX = 1000;
 const QUOTA = { pauseMs: 1000, tries: 60 };
 
 /**
- * The queues of one call must have the same tag (docs/guides/jobs.md#tags).
+ * The queues of one call must have the same tag (docs/reference/jobs.md#tags).
  * @param {string} queue
  */
 const tagOf = (queue) => /\{[^}]*\}/.exec(queue)?.[0] ?? '';

@@ -1,5 +1,5 @@
 'use strict';
-// Compares BullMQ on Steadfast with BullMQ on Redis (docs/migrate/bullmq-differences.md#the-test). It exits with 1 after an unlisted difference.
+// Compares BullMQ on Steadfast with BullMQ on Redis (docs/internals/bullmq-compatibility.md#the-test). It exits with 1 after an unlisted difference.
 //
 //   node main.js [--server BINARY] [--from SEED] [--count N] [--profile NAME] [--no-shrink] [--replay SEQUENCE]
 //

@@ -1,5 +1,5 @@
 'use strict';
-// BullMQ on Steadfast against BullMQ on Redis (docs/migrate/bullmq-differences.md#the-test).
+// BullMQ on Steadfast against BullMQ on Redis (docs/internals/bullmq-compatibility.md#the-test).
 const assert = require('node:assert/strict');
 const { readFileSync } = require('node:fs');
 const { join } = require('node:path');

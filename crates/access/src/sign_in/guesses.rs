@@ -1,4 +1,4 @@
-//! Slows down those who guess passwords, without locking the user out (docs/operate/sign-in.md#wrong-passwords).
+//! Slows down those who guess passwords, without locking the user out (docs/reference/security.md#wrong-passwords).
 //!
 //! Each guess uses up an allowance, which grows back with time. A right password gives its guess back. Names that do not
 //! exist count like those that do. Sign-ins that succeed have an allowance, too, because each one writes to the disk.

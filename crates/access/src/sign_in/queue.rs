@@ -1,6 +1,6 @@
 //! The server checks one password at a time. Strangers wait for that in a queue, and a user whom the server knows skips it
 //! with one check at a time. So neither a flood of guesses nor a flood of one user's sign-ins delays the other known users
-//! by more than a few checks (docs/operate/sign-in.md#wrong-passwords).
+//! by more than a few checks (docs/reference/security.md#wrong-passwords).
 
 use std::collections::HashSet;
 

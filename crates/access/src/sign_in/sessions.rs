@@ -1,4 +1,4 @@
-//! The sessions of the web UI, in the [registry](node::registry) (docs/operate/sign-in.md#sessions).
+//! The sessions of the web UI, in the [registry](node::registry) (docs/reference/security.md#sessions).
 //!
 //! A session remembers the [`Credential`] of its sign-in, and no stored role. Each request looks the credential up again, so
 //! a changed password, a deleted user, a revoked key and a changed role need no change of a session.

@@ -1,4 +1,4 @@
-//! Bulk actions: batch operations on jobs or function runs (docs/guides/act-on-many.md). A preview and the driver find the targets
+//! Bulk actions: batch operations on jobs or function runs (docs/guides/bulk-actions.md). A preview and the driver find the targets
 //! in the same way, so they agree.
 //!
 //! - [`selection`]: the targets of an action, page by page. [`jobs`] and [`runs`] find and change those of their kind.

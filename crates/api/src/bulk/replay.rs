@@ -1,4 +1,4 @@
-//! Which runs a replay leaves out, so that each piece of work runs once (docs/guides/act-on-many.md#replay).
+//! Which runs a replay leaves out, so that each piece of work runs once (docs/reference/bulk-actions.md#replay).
 //!
 //! This gives the preview its count. If two replays race for a run, the bus refuses the second one.
 

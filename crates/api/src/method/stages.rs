@@ -139,7 +139,7 @@ impl<'c> Stages<'c> {
     }
 
     /// Ends a call that would wait in vain on this node, so that its client repeats it on another one
-    /// (docs/operate/cluster.md#a-node-that-is-cut-off). Calls without a namespace go on, because some tell people what is wrong.
+    /// (docs/reference/cluster.md#network-partitions). Calls without a namespace go on, because some tell people what is wrong.
     async fn until_isolated(
         &self,
         entry: Option<&Entry>,

@@ -1,4 +1,4 @@
-//! A namespace's settings for archival, in requests (docs/operate/archives.md).
+//! A namespace's settings for archival, in requests (docs/operate/storage.md#archive-workflows-beyond-the-retention).
 
 use cold::BucketUrl;
 use node::peers::COLD_LEVEL;

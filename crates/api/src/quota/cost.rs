@@ -1,4 +1,4 @@
-//! What a call costs its namespace and its caller (docs/operate/quotas.md#what-counts). Only admitted calls get here, so a caller
+//! What a call costs its namespace and its caller (docs/reference/quotas.md#what-counts). Only admitted calls get here, so a caller
 //! without a role uses up nobody's share.
 
 use std::any::Any;

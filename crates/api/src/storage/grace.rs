@@ -1,4 +1,4 @@
-//! Grace periods: announces each shorter retention that waits, and applies it when its time has come (docs/operate/retention.md).
+//! Grace periods: announces each shorter retention that waits, and applies it when its time has come (docs/operate/storage.md).
 //!
 //! Each node does this, and the registry lets the first one win.
 

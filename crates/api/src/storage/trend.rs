@@ -1,4 +1,4 @@
-//! The sizes that a database has had, and whether it grows (docs/operate/storage.md#the-forecast). It does no I/O.
+//! The sizes that a database has had, and whether it grows (docs/reference/storage.md#the-forecast). It does no I/O.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! The runs that a namespace's archives keep beyond the retention: ListArchivedWorkflowExecutions, and their histories
-//! (docs/operate/archives.md).
+//! (docs/operate/storage.md#archive-workflows-beyond-the-retention).
 
 mod words;
 

@@ -1,4 +1,4 @@
-//! The syntax of crontab(5), without I/O (docs/migrate/from-cron.md#the-file).
+//! The syntax of crontab(5), without I/O (docs/reference/crontab.md#syntax).
 
 mod entry;
 mod error;

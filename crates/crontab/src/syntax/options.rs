@@ -1,4 +1,4 @@
-//! The comments that have options (docs/migrate/from-cron.md#options).
+//! The comments that have options (docs/reference/crontab.md#options).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Job queues (docs/guides/jobs.md). All queues of a namespace with the same tag are one execution, a *queue set*. So a flow over
+//! Job queues (docs/reference/jobs.md). All queues of a namespace with the same tag are one execution, a *queue set*. So a flow over
 //! these queues is one commit. Sets send each other notes for flows over several tags.
 //!
 //! A set has no fold. Jobs and all else are [rows that it owns](crate::owned_rows).

@@ -1,4 +1,4 @@
-//! Checks an operation before a set gets it, so that the rules can rely on its values (docs/guides/jobs.md#limits).
+//! Checks an operation before a set gets it, so that the rules can rely on its values (docs/reference/jobs.md#limits).
 
 use std::collections::BTreeSet;
 

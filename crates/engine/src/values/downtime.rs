@@ -1,5 +1,5 @@
 //! Timeouts of attempts and locks that a worker had while no server had their execution. The worker could not report, so its
-//! silence does not count (docs/operate/failover.md#timeouts).
+//! silence does not count (docs/reference/cluster.md#timeouts-during-a-failover).
 
 use std::time::Duration;
 

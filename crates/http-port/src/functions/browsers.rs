@@ -1,4 +1,4 @@
-//! Lets web pages send events (docs/guides/events.md#from-a-browser).
+//! Lets web pages send events (docs/reference/events.md#from-a-browser).
 
 use api::Frontend;
 use axum::body::Body;

@@ -1,4 +1,4 @@
-//! The socket of a worker that dials in (docs/guides/functions.md#connect).
+//! The socket of a worker that dials in (docs/reference/functions.md#connect).
 
 use std::pin::pin;
 use std::sync::Arc;

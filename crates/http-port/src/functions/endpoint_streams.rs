@@ -1,4 +1,4 @@
-//! The stream of a durable endpoint (docs/guides/durable-endpoints.md#streams): the app posts server-sent events during each call, and the client
+//! The stream of a durable endpoint (docs/reference/functions.md#endpoint-streams): the app posts server-sent events during each call, and the client
 //! reads them.
 
 use std::convert::Infallible;

@@ -1,4 +1,4 @@
-//! The paths that Inngest's SDKs and tools call (docs/guides/functions.md#http). Each becomes a call of the API, which checks roles and quotas, and
+//! The paths that Inngest's SDKs and tools call (docs/reference/functions.md#rest-api). Each becomes a call of the API, which checks roles and quotas, and
 //! finds the right node.
 //!
 //! - [`client`]: who calls, and in which namespace. [`of_sdk`]: what an SDK needs. [`rest`], [`graphql`]: what people and tools read.

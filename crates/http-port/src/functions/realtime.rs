@@ -1,4 +1,4 @@
-//! Publishes to channels, and serves their subscribers (docs/guides/functions.md#realtime).
+//! Publishes to channels, and serves their subscribers (docs/reference/functions.md#realtime).
 
 use std::sync::Arc;
 use std::time::Duration;

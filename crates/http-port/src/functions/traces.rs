@@ -1,4 +1,4 @@
-//! Takes the spans that an app exports, in the JSON form of OTLP, and gives each to its run (docs/guides/defer-and-scores.md#traces).
+//! Takes the spans that an app exports, in the JSON form of OTLP, and gives each to its run (docs/reference/functions.md#spans).
 
 use std::collections::BTreeMap;
 

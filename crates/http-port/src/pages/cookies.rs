@@ -1,4 +1,4 @@
-//! The cookies of sign-in (docs/operate/sign-in.md#sessions). No script can read them, and browsers do not send them with the
+//! The cookies of sign-in (docs/reference/security.md#sessions). No script can read them, and browsers do not send them with the
 //! forms of other sites.
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The span of a task, from when it was ready until a worker has it (docs/operate/traces.md#spans).
+//! The span of a task, from when it was ready until a worker has it (docs/reference/traces.md#spans).
 
 use engine::execution::Kind;
 use telemetry::call_context::CallContext;

@@ -1,4 +1,4 @@
-//! The decisions about members and shards (docs/operate/cluster.md#ownership). Each node makes them for itself. If two disagree, the
+//! The decisions about members and shards (docs/reference/cluster.md#ownership). Each node makes them for itself. If two disagree, the
 //! store lets only one have its way, so a wrong decision costs time and nothing else.
 
 use std::collections::BTreeMap;
@@ -66,7 +66,7 @@ pub(super) fn moves(view: &View, links: &Links) -> Vec<Move> {
     spare.into_iter().zip(places).map(|((shard, from), to)| Move { shard, from, to }).collect()
 }
 
-/// Whether a node must give its shards away, so that all owners reach each other (docs/operate/cluster.md#a-node-that-is-cut-off).
+/// Whether a node must give its shards away, so that all owners reach each other (docs/reference/cluster.md#network-partitions).
 /// `links` has only its peers.
 pub(super) fn is_cut_off(view: &View, links: &Links, me: Uuid) -> bool {
     // A member without a contact is a tool.

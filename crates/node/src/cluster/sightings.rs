@@ -1,5 +1,5 @@
 //! When each shard was last seen to serve on another node. Its next owner leaves the time since then out of timeouts
-//! (docs/operate/failover.md#timeouts).
+//! (docs/reference/cluster.md#timeouts-during-a-failover).
 
 use std::collections::BTreeMap;
 

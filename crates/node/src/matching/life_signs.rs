@@ -1,5 +1,5 @@
 //! A worker whose slots are all in use does not poll, and the connection of its last poll may end: its SDK or a proxy replaces it, or
-//! the server restarts. Heartbeats show that it is still there (docs/start/why-is-it-stuck.md#which-workers-are-there).
+//! the server restarts. Heartbeats show that it is still there (docs/reference/diagnosis.md#how-dead-workers-are-detected).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

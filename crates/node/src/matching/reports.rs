@@ -1,4 +1,4 @@
-//! What a node tells a peer about its part of some task queues (docs/operate/cluster.md#what-no-node-knows-alone).
+//! What a node tells a peer about its part of some task queues (docs/reference/cluster.md#task-queue-and-worker-statistics).
 
 use std::time::Duration;
 

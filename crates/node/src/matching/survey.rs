@@ -1,4 +1,4 @@
-//! The workers and the backlogs of task queues on all nodes, for one request (docs/operate/cluster.md#what-no-node-knows-alone).
+//! The workers and the backlogs of task queues on all nodes, for one request (docs/reference/cluster.md#task-queue-and-worker-statistics).
 //!
 //! [`Survey::include`] asks the other nodes about some queues. The other functions add their answers to what this node has now.
 

@@ -1,4 +1,4 @@
-//! Makes a quota hold for a whole cluster (docs/operate/cluster.md#quotas). Each node tells the others what its callers have used, and they
+//! Makes a quota hold for a whole cluster (docs/reference/cluster.md#quotas). Each node tells the others what its callers have used, and they
 //! count that like their own calls. The response to such a request has the same from the other side.
 
 use std::collections::BTreeMap;

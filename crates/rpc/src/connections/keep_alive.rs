@@ -1,4 +1,4 @@
-//! How long a connection lasts, and how the server finds out that its client is gone (docs/operate/load-balancer.md#after-a-restart).
+//! How long a connection lasts, and how the server finds out that its client is gone (docs/reference/cluster.md#rebalancing-connections).
 
 use std::time::Duration;
 

@@ -82,7 +82,7 @@ impl ClientConnection {
         let _ = self.0.encryption.set(encryption);
     }
 
-    /// The name in the client's certificate, which a client CA has signed (docs/operate/tls.md#the-name-of-a-client).
+    /// The name in the client's certificate, which a client CA has signed (docs/operate/tls.md#grant-roles-to-a-client-certificate).
     pub fn certificate_name(&self) -> Option<&Arc<str>> {
         self.0.encryption.get()?.certificate_name.as_ref()
     }

@@ -14,7 +14,7 @@ pub(super) const FAILING: &str = "ScheduleActionFails";
 pub(super) struct Alert {
     /// The same for as long as the cause is the same, also after a restart.
     pub id: String,
-    /// The kind of cause, such as `ActivityFails` (docs/operate/alerts.md#what-the-server-reports).
+    /// The kind of cause, such as `ActivityFails` (docs/reference/alerts.md#what-the-server-reports).
     pub reason: String,
     pub severity: Severity,
     /// `None` if the alert is about the whole server.

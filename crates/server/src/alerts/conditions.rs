@@ -1,4 +1,4 @@
-//! Says which facts are alerts, and in which words (docs/operate/alerts.md#what-the-server-reports).
+//! Says which facts are alerts, and in which words (docs/reference/alerts.md#what-the-server-reports).
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;

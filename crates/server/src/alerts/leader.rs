@@ -1,4 +1,4 @@
-//! One node of a cluster sends the alerts for all of them (docs/operate/cluster.md#alerts). It is the **leader**, and asks the others for what
+//! One node of a cluster sends the alerts for all of them (docs/reference/cluster.md#alerts). It is the **leader**, and asks the others for what
 //! only they know.
 
 use std::collections::{BTreeMap, BTreeSet};

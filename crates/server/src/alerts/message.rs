@@ -1,4 +1,4 @@
-//! Writes news as text for people and as JSON for programs (docs/operate/alerts.md#the-message).
+//! Writes news as text for people and as JSON for programs (docs/reference/alerts.md#the-message).
 
 use engine::values::time::Timestamp;
 use serde_json::{Value, json};

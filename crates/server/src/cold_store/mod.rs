@@ -1,4 +1,4 @@
-//! Puts the cold store and the node together (docs/operate/cold-store.md). The crate `cold` does the work, and knows no node.
+//! Puts the cold store and the node together (docs/operate/storage.md#move-old-histories-to-s3-the-cold-store). The crate `cold` does the work, and knows no node.
 //!
 //! - [`admission`]: keeps a server without a cold store away from cold runs.
 //! - [`agreement`]: keeps runs in the database while a member of the cluster could not read them.

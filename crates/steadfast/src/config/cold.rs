@@ -1,4 +1,4 @@
-//! The flags and commands for the cold store (docs/operate/cold-store.md).
+//! The flags and commands for the cold store (docs/operate/storage.md#move-old-histories-to-s3-the-cold-store).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The arguments of `steadfast retention` (docs/operate/retention.md).
+//! The arguments of `steadfast retention` (docs/operate/storage.md).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The flag and the standard variables for OpenTelemetry traces (docs/operate/traces.md#settings).
+//! The flag and the standard variables for OpenTelemetry traces (docs/reference/traces.md#settings).
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -48,7 +48,7 @@ pub(super) async fn testify(
         if next == stored || !connection.query(&replace, &bound).await?.is_empty() {
             if next.lost_at() > stored.lost_at() {
                 tracing::warn!(
-                    "the database has restarted, was replaced or was restored; if it may lack commits, workers must read their workflows anew (docs/operate/failover.md#workers)"
+                    "the database has restarted, was replaced or was restored; if it may lack commits, workers must read their workflows anew (docs/reference/cluster.md#workers-after-lost-commits)"
                 );
             }
             return Ok(next);

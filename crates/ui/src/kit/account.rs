@@ -1,4 +1,4 @@
-//! Who the visitor is, and what a page needs of them (docs/operate/sign-in.md#pages-and-roles).
+//! Who the visitor is, and what a page needs of them (docs/reference/security.md#pages-and-roles).
 //!
 //! The server decides about each call by itself. The pages know the roles so that they can refuse before somebody fills
 //! in a form, and say which role is missing.

@@ -1,5 +1,5 @@
 //! Other web sites can make a browser send forms to this server, with the visitor's cookies. Two checks refuse them
-//! (docs/operate/sign-in.md#forged-forms): browsers say where a form comes from, and each form of a session has a secret token.
+//! (docs/reference/security.md#browser-protections): browsers say where a form comes from, and each form of a session has a secret token.
 
 use axum::http::HeaderMap;
 use maud::html;

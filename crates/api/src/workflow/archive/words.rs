@@ -1,4 +1,4 @@
-//! The words that only the queries of Temporal's archivers for S3 and Google Cloud have (docs/operate/archives.md#filters).
+//! The words that only the queries of Temporal's archivers for S3 and Google Cloud have (docs/reference/storage.md#archive-filters).
 
 use std::cell::Cell;
 

@@ -1,4 +1,4 @@
-//! Whether and when an event starts a run: batch, idempotency, rate limit and debounce, in this order (docs/guides/flow-control.md).
+//! Whether and when an event starts a run: batch, idempotency, rate limit and debounce, in this order (docs/reference/flow-control.md).
 //!
 //! All of them count from the time of the event, not from the present. So a backlog or a restart changes no result.
 

@@ -1,4 +1,4 @@
-//! Gates: permits for calls, and a queue of those that wait for one (docs/guides/flow-control.md).
+//! Gates: permits for calls, and a queue of those that wait for one (docs/reference/flow-control.md).
 //!
 //! A reservation passes its gates one after the other, and keeps the permits that it has. It belongs to a call of a run, not to a connection or a
 //! node. Only the run gives it back, so no crash loses a permit or gives one out twice.

@@ -1,5 +1,5 @@
 //! A resume puts all runs of a pause into their queues at once. That wait must not count against `timeouts.start`
-//! (docs/guides/flow-control.md#after-a-pause).
+//! (docs/reference/flow-control.md#after-a-pause).
 //!
 //! So a gate has a *grace*: the greatest lateness in its queue. It moves the deadlines of all runs behind that one by the same time.
 

@@ -1,4 +1,4 @@
-//! A paused function (docs/guides/functions.md#pause). Its backlog has a copy of each event that would start it, so these outlast their
+//! A paused function (docs/guides/functions.md#pause-and-resume-a-function). Its backlog has a copy of each event that would start it, so these outlast their
 //! retention.
 //!
 //! Flow control counts from the times of events, and its timers have their place among them. So until the backlog is empty, it also has

@@ -1,5 +1,5 @@
 //! A run that repeats another one, with the same events, and perhaps with the results of its first steps
-//! (docs/guides/functions.md#run-again).
+//! (docs/guides/functions.md#rerun-a-function).
 
 use std::time::Duration;
 

@@ -24,7 +24,7 @@ use crate::values::time::Timestamp;
 
 /// A priority moves a run by at most this many seconds.
 const PRIORITY_MAX: f64 = 600.0;
-/// The pause before each run of a long chain. It slows an endless loop down (docs/guides/events.md#chains).
+/// The pause before each run of a long chain. It slows an endless loop down (docs/reference/events.md#event-chains-and-infinite-loops).
 const CHAIN_PAUSE: Duration = Duration::from_millis(100);
 
 /// The gates that the calls of a run pass, in their order. All runs pass shared gates in the same order, so none can wait for another in a

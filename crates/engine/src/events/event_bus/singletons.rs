@@ -1,4 +1,4 @@
-//! One run at a time for each key (docs/guides/flow-control.md#after-a-pause).
+//! One run at a time for each key (docs/reference/flow-control.md#after-a-pause).
 //!
 //! Whether an event meets an open run depends on how long that run takes. After a pause, this is only known when the run has ended. So the
 //! events of a key wait in a queue, and each is judged by *nominal* times: those that it and the run would have had without the pause.

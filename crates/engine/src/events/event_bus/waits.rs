@@ -1,4 +1,4 @@
-//! Runs that wait for an event or a signal (docs/guides/events.md#event-or-wait-first).
+//! Runs that wait for an event or a signal (docs/reference/events.md#if-the-event-arrives-before-waitforevent).
 //!
 //! Waits and events meet in *buckets*. If a condition has a term such as `async.data.id == 7`, its wait is in the bucket of the name, that
 //! path and that value. Each event is filed by its name, and by each path that waits for its name have used. So neither side looks at

@@ -1,4 +1,4 @@
-//! The calls of a run: permits, offers, fences and retries (docs/guides/functions.md#calls).
+//! The calls of a run: permits, offers, fences and retries (docs/reference/functions.md#calls).
 
 use std::time::Duration;
 

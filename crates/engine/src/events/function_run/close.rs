@@ -1,4 +1,4 @@
-//! The end of a run, and who hears of it (docs/guides/events.md#events-of-the-server).
+//! The end of a run, and who hears of it (docs/reference/events.md#system-events).
 
 use bytes::Bytes;
 use proto::steadfast::api::v1::FunctionRunStatus as Status;

@@ -1,4 +1,4 @@
-//! Functions that a run defers. Each gets an event when the run has ended, however it has ended (docs/guides/defer-and-scores.md#defer).
+//! Functions that a run defers. Each gets an event when the run has ended, however it has ended (docs/guides/defer-and-scores.md#run-a-function-after-another-one-ends).
 
 use proto::steadfast::api::v1::DeferredFunction;
 use serde::Deserialize;

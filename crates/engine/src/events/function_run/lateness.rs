@@ -1,5 +1,5 @@
 //! A pause makes a run *late*: each of its steps comes after the *nominal* time that it would have had. Its waits must still get the
-//! events of that time (docs/guides/flow-control.md#after-a-pause).
+//! events of that time (docs/reference/flow-control.md#after-a-pause).
 
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
 

@@ -1,4 +1,4 @@
-//! What lists show of a run, and the one rule for whether it is stuck (docs/guides/functions.md#stuck-runs). Both are in its index row, so
+//! What lists show of a run, and the one rule for whether it is stuck (docs/reference/functions.md#stuck-runs). Both are in its index row, so
 //! that nobody has to load a run to list or to count it.
 
 use prost::Message as _;

@@ -1,4 +1,4 @@
-//! One run of a function (docs/guides/functions.md). The server calls the app with the results of all steps so far, and the app answers with
+//! One run of a function (docs/reference/functions.md). The server calls the app with the results of all steps so far, and the app answers with
 //! what to do next. Whatever concerns other runs, such as events and permits, the run requests from the [event bus](crate::events::event_bus).
 //!
 //! - [`state`]: the fold. [`execution_state`]: what the shard asks. [`describe`]: what people see.

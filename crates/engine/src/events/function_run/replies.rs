@@ -1,4 +1,4 @@
-//! Which events a new wait looks back at (docs/guides/events.md#event-or-wait-first). A reply may arrive before the step that has asked for it
+//! Which events a new wait looks back at (docs/reference/events.md#if-the-event-arrives-before-waitforevent). A reply may arrive before the step that has asked for it
 //! has ended. So a wait counts the events since the beginning of the step before it, if that step did work.
 
 use proto::steadfast::api::v1::function_step::Kind as StepKind;

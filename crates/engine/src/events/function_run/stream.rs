@@ -1,4 +1,4 @@
-//! What a durable endpoint streams after the app has answered the first request (docs/guides/durable-endpoints.md#streams). The run stores it,
+//! What a durable endpoint streams after the app has answered the first request (docs/reference/functions.md#endpoint-streams). The run stores it,
 //! so a client gets all of it, whenever it comes and to whichever node.
 
 use proto::steadfast::api::v1::{FunctionRunStatus, PollEndpointRunResponse};

@@ -1,7 +1,7 @@
 //! `timeouts.start` and `timeouts.finish`.
 //!
 //! A resume or a replay starts a burst of runs, which take slots from each other between their steps. That must not cancel them
-//! halfway, so the clock of such a run stops while one of its calls is queued (docs/guides/flow-control.md#after-a-pause).
+//! halfway, so the clock of such a run stops while one of its calls is queued (docs/reference/flow-control.md#after-a-pause).
 
 use super::state::{ChangeKind, State, Step};
 use crate::values::time::Timestamp;

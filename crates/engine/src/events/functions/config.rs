@@ -1,4 +1,4 @@
-//! A function as an SDK registers it (docs/guides/flow-control.md). All of it is checked when the app registers.
+//! A function as an SDK registers it (docs/reference/flow-control.md). All of it is checked when the app registers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

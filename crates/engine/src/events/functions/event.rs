@@ -1,4 +1,4 @@
-//! Reads the events that senders write, and makes those of the server (docs/guides/events.md#sending).
+//! Reads the events that senders write, and makes those of the server (docs/reference/events.md#sending).
 
 use std::io::Write as _;
 

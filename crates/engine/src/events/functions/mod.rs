@@ -1,4 +1,4 @@
-//! What the [event bus](crate::events::event_bus) and [function runs](crate::events::function_run) share (docs/guides/functions.md).
+//! What the [event bus](crate::events::event_bus) and [function runs](crate::events::function_run) share (docs/reference/functions.md).
 //!
 //! - [`config`]: a function as an SDK registers it. [`catalog`]: all functions and rules of a namespace. [`rule`]: one rule for events.
 //!   [`limit_rule`]: one limit for workflows or activities.

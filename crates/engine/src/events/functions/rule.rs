@@ -1,4 +1,4 @@
-//! A rule by which events start or signal workflows (docs/guides/events.md#workflows).
+//! A rule by which events start or signal workflows (docs/guides/events.md#start-or-signal-a-workflow-from-an-event).
 
 use proto::steadfast::api::v1::EventRule;
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! The jobs of each schedule (docs/guides/jobs-and-workflows.md#a-schedule-adds-a-job). A queue keeps the last ones that have ended.
+//! The jobs of each schedule (docs/guides/jobs-and-workflows.md#add-a-job-on-a-schedule). A queue keeps the last ones that have ended.
 //!
 //! A schedule does not know all queues that it has ever used. So a queue that has not heard from one for long asks whether it
 //! still exists, and otherwise removes its jobs.

@@ -1,4 +1,4 @@
-//! One task queue on several nodes (docs/operate/cluster.md#tasks).
+//! One task queue on several nodes (docs/reference/cluster.md#tasks).
 //!
 //! A task waits on the node of its execution. Each node tells the others what its part of the queue has ready, and a poller
 //! steals from the node with the best task (work stealing). The task itself never moves, so no lost message can lose it.

@@ -1,4 +1,4 @@
-//! Bulk actions: batch operations on jobs or function runs (docs/guides/act-on-many.md). These are the rules for a request.
+//! Bulk actions: batch operations on jobs or function runs (docs/guides/bulk-actions.md). These are the rules for a request.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

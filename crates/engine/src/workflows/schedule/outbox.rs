@@ -73,7 +73,7 @@ fn addressed(state: &State, queued: &OutboxEntry) -> Option<AddressedMessage> {
     })
 }
 
-/// `None` unless the task queue stands for a job queue (docs/guides/jobs-and-workflows.md#a-schedule-adds-a-job).
+/// `None` unless the task queue stands for a job queue (docs/guides/jobs-and-workflows.md#add-a-job-on-a-schedule).
 fn job_request(
     state: &State,
     queued: &OutboxEntry,

@@ -1,5 +1,5 @@
 //! After a failover or a restore, a worker may have a run in its cache with events that the database has lost
-//! (docs/operate/failover.md#workers).
+//! (docs/reference/cluster.md#workers-after-lost-commits).
 //!
 //! The SDKs for Go and Java drop such a run when they get a whole history. The others skip the events whose ids they know, and go on
 //! with their wrong state. They only drop the run when the server refuses their completion. So the server does both. Any worker may

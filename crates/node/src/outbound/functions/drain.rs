@@ -1,4 +1,4 @@
-//! Lets the calls that are under way end before their shard closes (docs/guides/functions.md#restarts). No journal has a call, so the next owner
+//! Lets the calls that are under way end before their shard closes (docs/reference/functions.md#restarts). No journal has a call, so the next owner
 //! would make it again, while the app still works on it.
 
 use std::collections::BTreeMap;

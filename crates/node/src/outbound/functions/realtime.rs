@@ -1,4 +1,4 @@
-//! The subscribers of channels on this node (docs/guides/functions.md#realtime). Nothing is stored: a subscriber gets what is published while it is
+//! The subscribers of channels on this node (docs/reference/functions.md#realtime). Nothing is stored: a subscriber gets what is published while it is
 //! connected.
 
 use std::collections::BTreeMap;

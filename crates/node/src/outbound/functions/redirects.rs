@@ -1,4 +1,4 @@
-//! Sends a request to an app or for a step, follows its redirects, and unpacks the response (docs/guides/functions.md#redirects).
+//! Sends a request to an app or for a step, follows its redirects, and unpacks the response (docs/reference/functions.md#redirects).
 
 use base::gzip;
 use bytes::Bytes;

@@ -1,4 +1,4 @@
-//! The header `x-inngest-signature`: a time, and an HMAC over the body and that time (docs/guides/functions.md#keys).
+//! The header `x-inngest-signature`: a time, and an HMAC over the body and that time (docs/guides/functions.md#set-the-event-key-and-signing-key).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! A shorter retention that waits for the end of its grace period (docs/operate/retention.md).
+//! A shorter retention that waits for the end of its grace period (docs/operate/storage.md).
 //!
 //! Meanwhile the record has the longer retention, so all code keeps by that one, and so do older programs. The rest is in reserved keys
 //! of the record's `data`. They begin as those for archival do, because older programs hide these from users.

@@ -1,4 +1,4 @@
-//! The spans of a traced call in its shard: the wait, the step and the commit (docs/operate/traces.md#spans).
+//! The spans of a traced call in its shard: the wait, the step and the commit (docs/reference/traces.md#spans).
 
 use std::sync::Arc;
 

@@ -159,7 +159,7 @@ impl Shards {
     }
 
     /// Each answer of a shard passes through here. It may come from memory, so it only counts if no other node has taken the
-    /// shard meanwhile (docs/operate/cluster.md#answers-rest-on-the-lease).
+    /// shard meanwhile (docs/reference/cluster.md#ownership).
     async fn confirmed<T>(&self, answer: Result<T, CallError>) -> Result<T, CallError> {
         match &answer {
             Ok(_) | Err(CallError::Rejected(_)) => self.confirm().await?,

@@ -1,4 +1,4 @@
-//! Decides when an alert fires, when it is resolved, and when a receiver hears of it (docs/operate/alerts.md#when-messages-come).
+//! Decides when an alert fires, when it is resolved, and when a receiver hears of it (docs/reference/alerts.md#timing-and-delivery).
 //!
 //! There is no queue of messages. Each change of an alert has a number, and each receiver has the number up to which it
 //! is informed. So a receiver that was away gets one message with all that it has missed.

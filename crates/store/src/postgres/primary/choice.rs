@@ -9,7 +9,7 @@ use crate::postgres::address::PostgresAddress;
 
 /// If nodes have used both primaries, and the old one for this many seconds longer, the new one is rather a forgotten copy.
 const GIVEN_UP_MAX: i64 = 60;
-const MANUAL: &str = "docs/operate/operations.md#two-primaries";
+const MANUAL: &str = "docs/reference/cluster.md#two-primaries";
 
 /// What a survey knows beside the answers.
 #[derive(Default)]

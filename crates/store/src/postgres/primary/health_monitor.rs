@@ -161,7 +161,7 @@ impl HealthMonitor {
             tracing::warn!(
                 host = self.address.host_name(index),
                 "an old primary accepts writes, and may have commits that the new one lacks; stop it, or make it a standby with \
-                 pg_rewind (docs/operate/operations.md#two-primaries)"
+                 pg_rewind (docs/reference/cluster.md#two-primaries)"
             );
         }
     }

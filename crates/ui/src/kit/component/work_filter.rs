@@ -1,4 +1,4 @@
-//! The filter that the lists of jobs and of function runs share with the actions on many (docs/guides/act-on-many.md).
+//! The filter that the lists of jobs and of function runs share with the actions on many (docs/guides/bulk-actions.md).
 
 use jiff::Timestamp;
 use maud::{Markup, html};

@@ -1,4 +1,4 @@
-//! What one can do with many jobs or function runs at once (docs/guides/act-on-many.md): the count and a sample first, then the start of a
+//! What one can do with many jobs or function runs at once (docs/guides/bulk-actions.md): the count and a sample first, then the start of a
 //! bulk action. [`super::batches`] shows its progress.
 
 mod act;

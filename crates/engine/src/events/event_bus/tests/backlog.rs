@@ -1,4 +1,4 @@
-//! What cancels the runs of a backlog, and what must not (docs/guides/flow-control.md#after-a-pause).
+//! What cancels the runs of a backlog, and what must not (docs/reference/flow-control.md#after-a-pause).
 
 use proto::steadfast::api::v1::Cancellation;
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed};

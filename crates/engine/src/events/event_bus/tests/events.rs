@@ -1,4 +1,4 @@
-//! docs/guides/events.md#sending
+//! docs/reference/events.md#sending
 
 use proto::steadfast::api::v1::EventRule;
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed};

@@ -1,4 +1,4 @@
-//! docs/guides/flow-control.md
+//! docs/reference/flow-control.md
 
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed};
 use serde_json::{Value, json};

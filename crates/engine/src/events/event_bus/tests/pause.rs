@@ -1,4 +1,4 @@
-//! docs/guides/functions.md#pause
+//! docs/guides/functions.md#pause-and-resume-a-function
 
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed, Running};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! docs/guides/functions.md#run-again and docs/guides/functions.md#stuck-runs
+//! docs/guides/functions.md#rerun-a-function and docs/reference/functions.md#stuck-runs
 
 use proto::steadfast::api::v1::{FunctionRun, FunctionRunStatus as Status};
 use serde_json::json;

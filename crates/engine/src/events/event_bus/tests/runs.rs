@@ -1,4 +1,4 @@
-//! docs/guides/functions.md#calls
+//! docs/reference/functions.md#calls
 
 use proto::steadfast::api::v1::Cancellation;
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed, Failed, Running};

@@ -1,4 +1,4 @@
-//! docs/guides/events.md#event-or-wait-first
+//! docs/reference/events.md#if-the-event-arrives-before-waitforevent
 
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed, Running};
 use proto::steadfast::api::v1::ListEventsRequest;

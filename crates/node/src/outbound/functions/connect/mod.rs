@@ -1,4 +1,4 @@
-//! Workers that dial in over a WebSocket, for apps that the server cannot reach (docs/guides/functions.md#connect). A worker belongs to the node
+//! Workers that dial in over a WebSocket, for apps that the server cannot reach (docs/reference/functions.md#connect). A worker belongs to the node
 //! that has its socket. Other nodes pass their calls on to that node. A reply goes to the node that owns the run ([`Replies`]).
 
 mod replies;
