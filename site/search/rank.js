@@ -16,7 +16,7 @@ const PAIR_WEIGHT = 0.15;
 /** These pages repeat the topics of the guides. An everyday question should find the guide first. */
 const PAGE_WEIGHTS = [
   { pattern: /^(reference|repository)\/|glossary/, weight: 0.75 },
-  { pattern: /^(migrate|operate\/runbooks)\//, weight: 0.87 },
+  { pattern: /^(migrate|operate\/runbooks)\/|small-sdk/, weight: 0.87 },
 ];
 const INTRODUCTION_LENGTH = 400;
 const RESULTS_MAX = 10;

@@ -22,11 +22,13 @@ def test_jobs(tmp_path):
         assert reminder["startedAt"] - reminder["addedAt"] >= 2000
         reader.follow("./run start")
         assert len(jobs_in(reader, "emails", "completed")) == 3
-        reader.follow()
+        reader.follow("job pause")
         assert jobs_in(reader, "emails", "completed") == []
 
-        began = time.monotonic()
         reader.jobs("emails/addMany", jobs=[{"name": "many", "data": {}}] * 21)
+        assert len(jobs_in(reader, "emails", "waiting")) == 21
+        began = time.monotonic()
+        reader.follow("job resume")
         eventually(lambda: len(jobs_in(reader, "emails", "completed")) == 21)
         assert time.monotonic() - began > 1, "21 jobs need three windows of the rate limit"
 

@@ -113,3 +113,33 @@ def test_deploying_code(tmp_path):
         for order, worker in workers.items():
             reader.run(f"steadfast workflow signal order-{order} packed")
             worker.prints(f"Shipped {order}")
+
+
+def test_child_workflows(tmp_path):
+    with reading("child-workflows", tmp_path) as reader:
+        assert "[3,1]" in "".join(reader.follow("--wait").split())
+        events = reader.server.client("GetWorkflowExecutionHistory", execution={"workflow_id": "book-7-0"}).history.events
+        kinds = [event.WhichOneof("attributes") for event in events]
+        assert [kind for kind in kinds if kind.startswith("activity")][:2] == ["activity_task_scheduled_event_attributes"] * 2
+
+
+def test_cancellation(tmp_path):
+    with reading("cancellation", tmp_path) as reader:
+        reader.follow("workflow pause")
+        ends_as(reader, "rental-1", "CANCELED")
+        ends_as(reader, "rental-2", "PAUSED")
+        reader.follow()
+        ends_as(reader, "rental-2", "TERMINATED")
+        reader.worker_prints("Released the car")
+
+
+def test_search_attributes(tmp_path):
+    flags = ["--in-memory", "--headless", "--search-attribute", "CustomerId=Keyword"]
+    with reading("search-attributes", tmp_path, lambda: Server(*flags)) as reader:
+        listed = reader.follow("workflow list")
+        assert "order-1" in listed and "order-2" not in listed
+
+
+def test_starting_workflows(tmp_path):
+    with reading("starting-workflows", tmp_path) as reader:
+        assert "Greeted Ada" in reader.follow("workflow show")
