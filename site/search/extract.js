@@ -23,14 +23,31 @@ function sectionsOf(html) {
 }
 
 /**
+ * The search phrases of each page, by its file.
+ * @param {Page[]} pages
+ */
+function readPhrases(pages) {
+  const phrases = new Map(pages.map(({ file }) => [file, /** @type {string[]} */ ([])]));
+  const text = read(join(import.meta.dirname, 'phrases.txt')).replace(/^#.*/gm, '');
+  for (const block of text.trim().split(/\n(?=\S)/)) {
+    const [file, ...lines] = block.trim().split(/\s*\n\s*/);
+    const list = phrases.get(file);
+    if (!list) throw new Error(`site/search/phrases.txt names "${file}", which is not a searchable page. Correct or remove the entry.`);
+    list.push(...lines);
+  }
+  return phrases;
+}
+
+/**
  * The index is a script, because a page that is opened from the disk cannot fetch JSON.
  * @param {Page[]} pages
  * @param {string} site
  */
 export function indexScript(pages, site) {
+  const phrases = readPhrases(pages);
   const texts = pages.map(({ file, title, description, part }) => {
     const url = htmlPath(file);
-    return { url, title, description, part, sections: sectionsOf(read(join(site, url))) };
+    return { url, title, description, part, phrases: phrases.get(file) ?? [], sections: sectionsOf(read(join(site, url))) };
   });
   return `globalThis.searchIndex = ${JSON.stringify(buildIndex(texts))};\n`;
 }

@@ -1,16 +1,16 @@
-// Ranks pages for a question. A page's score is the sum of three BM25 scores: of its outline, its whole text and its best section.
+// Ranks pages for a question. A page's score is the sum of five BM25 scores: of its outline, its whole text, its best section,
+// its best search phrase, and all its phrases together (its expansion).
 
 import MiniSearch from 'minisearch';
 import { pairsOf, synonymsOf, termsOf } from './words.js';
 
 /**
  * @typedef {{ anchor: string, heading: string, text: string, code: string }} Section
- * @typedef {{ url: string, title: string, description: string, part: string, sections: Section[] }} PageText
+ * @typedef {{ url: string, title: string, description: string, part: string, phrases: string[], sections: Section[] }} PageText
  * @typedef {{ url: string, title: string, part: string, heading: string, excerpt: string }} Result
  * @typedef {ReturnType<typeof buildIndex>} Index
  */
 
-const OUTLINE_WEIGHT = 2;
 const SYNONYM_WEIGHT = 0.8;
 const PAIR_WEIGHT = 0.15;
 /** These pages repeat the topics of the guides. An everyday question should find the guide first. */
@@ -38,11 +38,16 @@ const OPTIONS = {
  */
 const emphasized = (heading) => `${heading} `.repeat(4);
 
+/** @param {PageText} page */
+const phrasesOf = (page) => [page.title, ...page.phrases];
+
 /** @param {PageText[]} texts */
 export function buildIndex(texts) {
   const outlines = new MiniSearch(OPTIONS);
   const pages = new MiniSearch(OPTIONS);
   const sections = new MiniSearch(OPTIONS);
+  const phrases = new MiniSearch(OPTIONS);
+  const expansions = new MiniSearch(OPTIONS);
   for (const page of texts) {
     const [first, ...rest] = page.sections;
     const headings = [`${page.title} ${first.heading} ${page.description}`, ...rest.map((section) => section.heading)];
@@ -50,8 +55,10 @@ export function buildIndex(texts) {
     outlines.add({ id: page.url, text: [...headings, first.heading, first.text.slice(0, INTRODUCTION_LENGTH)].join(' ') });
     pages.add({ id: page.url, text: bodies.join(' ') });
     sections.addAll(page.sections.map(({ anchor }, at) => ({ id: `${page.url}#${anchor}`, text: `${page.title} ${bodies[at]}` })));
+    phrases.addAll(phrasesOf(page).map((text, at) => ({ id: `${page.url}#${at}`, text })));
+    expansions.add({ id: page.url, text: phrasesOf(page).join(' ') });
   }
-  return { texts, outlines: outlines.toJSON(), pages: pages.toJSON(), sections: sections.toJSON() };
+  return { texts, levels: [outlines, pages, sections, phrases, expansions].map((level) => level.toJSON()) };
 }
 
 /**
@@ -105,15 +112,17 @@ function excerptOf(text, terms) {
  * @returns {(question: string) => Result[]}
  */
 export function openIndex(index) {
-  const [outlines, pages, sections] = [index.outlines, index.pages, index.sections].map((stored) => MiniSearch.loadJS(stored, OPTIONS));
+  const levels = index.levels.map((stored) => MiniSearch.loadJS(stored, OPTIONS));
+  const [, pages, , , expansions] = levels;
   return (question) => {
-    const terms = termsOf(question).map((term) => corrected(pages, term));
-    const [outlineScore, pageScore, sectionScore] = [outlines, pages, sections].map((level) => scoreTerms(level, terms));
+    const terms = termsOf(question).map((term) => (expansions.search(term).length > 0 ? term : corrected(pages, term)));
+    const [outlineScore, pageScore, sectionScore, phraseScore, expansionScore] = levels.map((level) => scoreTerms(level, terms));
     const ranked = index.texts.map((page) => {
       const scores = page.sections.map((section) => sectionScore(`${page.url}#${section.anchor}`));
       const best = Math.max(...scores);
       const weight = PAGE_WEIGHTS.find(({ pattern }) => pattern.test(page.url))?.weight ?? 1;
-      const score = weight * (OUTLINE_WEIGHT * outlineScore(page.url) + pageScore(page.url) + best);
+      const bestPhrase = Math.max(...phrasesOf(page).map((_, at) => phraseScore(`${page.url}#${at}`)));
+      const score = weight * (outlineScore(page.url) + pageScore(page.url) + best + bestPhrase + expansionScore(page.url));
       return { page, section: page.sections[scores.indexOf(best)], score };
     });
     return ranked
