@@ -6,7 +6,8 @@
 //! Several servers may run over one store, and a server may be started again within the hour. So each process writes
 //! entries of its own, and readers add them up. In a cluster, readers also ask the other nodes for what they have not written.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -29,7 +30,9 @@ use peers::{Kind, PeerRequest, Peers, id_of};
 
 pub use crate::schemas::cluster::{AskHours, Hours};
 
-const PREFIX: &str = "statistics";
+/// The prefixes of the keys for a whole namespace, and for each of its work types.
+const HOURS: &str = "statistics";
+const TRENDS: &str = "trends";
 /// Entries are read and deleted by days.
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// How long the server waits before it writes again after the store has refused.
@@ -175,8 +178,9 @@ impl Statistics {
                 return recent.hour.number + 1 >= hour;
             }
             for hour in recent.hours() {
-                let entries =
-                    self.trend_entries(*namespace, hour, "").chain([self.entry(*namespace, hour)]);
+                let entries = self
+                    .trend_entries(*namespace, hour, None)
+                    .chain([self.entry(*namespace, hour)]);
                 writes.extend(entries.map(|(key, bytes)| (key, Some(bytes))));
             }
             written.push((*namespace, recent.cleaned < today));
@@ -208,9 +212,9 @@ impl Statistics {
         }
         let oldest = number_of(DAY, now.before(KEPT));
         for (namespace, _) in namespaces.iter().filter(|(_, has_old)| *has_old) {
-            let entries = store.meta_scan(&of_namespace(*namespace)).await?;
-            let old = entries.into_iter().filter(|(key, _)| day_of(key) < Some(oldest));
-            writes.extend(old.map(|(key, _)| (key, None)));
+            writes.extend(
+                expired(store, *namespace, oldest).await?.into_iter().map(|key| (key, None)),
+            );
         }
         store.meta_put(writes).await
     }
@@ -227,7 +231,7 @@ impl Statistics {
         let first = number_of(DAY, from.min(now.before(DAY)).max(now.before(KEPT)));
         let mut entries = BTreeMap::new();
         for day in first..=number_of(DAY, now) {
-            entries.extend(store.meta_scan(&of_day(namespace, day)).await?);
+            entries.extend(store.meta_scan(&of_day(HOURS, namespace, day)).await?);
         }
         let asked = AskHours { namespace: namespace.into(), ..AskHours::default() };
         entries.extend(self.in_memory(peers, &asked).await);
@@ -243,31 +247,36 @@ impl Statistics {
         work_type: &WorkType,
         period: Duration,
     ) -> Result<GetTrendResponse, StoreError> {
-        let own = self.read_trend(store, peers, namespace, work_type).await?;
-        let mut overflow =
-            self.read_trend(store, peers, namespace, &overflow_of(work_type)).await?;
+        let (now, shared) = (self.clock.now(), overflow_of(work_type));
+        // The first interval may begin a little earlier than the period.
+        let days = number_of(DAY, now.before(period + 3 * HOUR))..=number_of(DAY, now);
+        let own = self.read_trend(store, peers, namespace, work_type, days.clone()).await?;
+        let mut overflow = self.read_trend(store, peers, namespace, &shared, days).await?;
         // A name that has got an entry is counted for the rest of the hour.
-        overflow.retain(|suffix, _| !own.contains_key(suffix));
+        overflow.retain(|hour, _| !own.contains_key(hour));
         let [own, uncounted] =
             [own, overflow].map(|all| Trend::sum(all.values().map(|it| &it[..])));
-        Ok(own.shown(&uncounted, period, self.clock.now()))
+        Ok(own.shown(&uncounted, period, now))
     }
 
-    /// The entries of a trend, by their [`Self::suffix`].
+    /// The entries of a trend, by their keys without the work type.
     async fn read_trend(
         &self,
         store: &dyn Store,
         peers: Option<&Peers>,
         namespace: Uuid,
         work_type: &WorkType,
+        days: RangeInclusive<i64>,
     ) -> Result<BTreeMap<String, Bytes>, StoreError> {
-        let prefix = of_trend(namespace, work_type);
-        let mut entries = BTreeMap::from_iter(store.meta_scan(&prefix).await?);
-        let asked = AskHours { namespace: namespace.into(), trend_prefix: prefix.clone() };
+        let trend = work_type.key();
+        let mut entries = Vec::new();
+        for day in days {
+            entries.extend(store.meta_scan(&(of_day(TRENDS, namespace, day) + &trend)).await?);
+        }
+        let asked = AskHours { namespace: namespace.into(), trend };
         entries.extend(self.in_memory(peers, &asked).await);
-        let by_suffix =
-            |(key, bytes): (String, _)| Some((key.strip_prefix(&prefix)?.into(), bytes));
-        Ok(entries.into_iter().filter_map(by_suffix).collect())
+        entries.retain(|(key, _)| key.starts_with(TRENDS));
+        Ok(entries.into_iter().map(|(key, bytes)| (key.replace(&asked.trend, ""), bytes)).collect())
     }
 
     /// The entries that the processes have in memory. They are newer than the stored ones with the same keys.
@@ -283,9 +292,9 @@ impl Statistics {
     pub fn answer(&self, asked: &AskHours) -> Hours {
         let (id, namespaces) = (id_of(&asked.namespace), lock(&self.namespaces));
         let hours = namespaces.get(&id).into_iter().flat_map(Recent::hours);
-        let entries = match asked.trend_prefix.as_str() {
+        let entries = match asked.trend.as_str() {
             "" => hours.map(|hour| self.entry(id, hour)).collect(),
-            prefix => hours.flat_map(|hour| self.trend_entries(id, hour, prefix)).collect(),
+            key => hours.flat_map(|hour| self.trend_entries(id, hour, Some(key))).collect(),
         };
         Hours { entries }
     }
@@ -296,7 +305,8 @@ impl Statistics {
         namespace: Uuid,
     ) -> Result<(), StoreError> {
         lock(&self.namespaces).remove(&namespace);
-        let entries = store.meta_scan(&of_namespace(namespace)).await?;
+        let mut entries = store.meta_scan(&of_namespace(HOURS, namespace)).await?;
+        entries.extend(store.meta_scan(&of_namespace(TRENDS, namespace)).await?);
         if entries.is_empty() {
             return Ok(());
         }
@@ -304,41 +314,52 @@ impl Statistics {
     }
 
     fn entry(&self, namespace: Uuid, hour: &Hour) -> (String, Bytes) {
-        (of_namespace(namespace) + &self.suffix(hour), hour.to_bytes().into())
+        let day = of_day(HOURS, namespace, hour.number.div_euclid(24));
+        (day + &self.suffix(hour), hour.to_bytes().into())
     }
 
-    /// The entries for the trends of an hour whose keys have a prefix.
+    /// The entries for all trends of an hour, or for the one with this [`WorkType::key`].
     fn trend_entries(
         &self,
         namespace: Uuid,
         hour: &Hour,
-        prefix: &str,
+        only: Option<&str>,
     ) -> impl Iterator<Item = (String, Bytes)> {
-        let suffix = self.suffix(hour);
-        hour.trends.iter().filter_map(move |(work_type, trend)| {
-            let key = of_trend(namespace, work_type) + &suffix;
-            key.starts_with(prefix).then(|| (key, trend.to_bytes().into()))
-        })
+        let (day, suffix) =
+            (of_day(TRENDS, namespace, hour.number.div_euclid(24)), self.suffix(hour));
+        let all = hour.trends.iter().map(|(work_type, trend)| (work_type.key(), trend));
+        let wanted = all.filter(move |(key, _)| only.is_none_or(|only| only == key));
+        wanted.map(move |(key, trend)| (format!("{day}{key}/{suffix}"), trend.to_bytes().into()))
     }
 
-    /// The end of each key: the day, the hour and the process.
-    fn suffix(&self, Hour { number, .. }: &Hour) -> String {
-        format!("{}/{}/{}", number.div_euclid(24), number.rem_euclid(24), self.process.simple())
+    fn suffix(&self, hour: &Hour) -> String {
+        format!("{}/{}", hour.number.rem_euclid(24), self.process.simple())
     }
 }
 
-fn of_namespace(namespace: Uuid) -> String {
-    format!("{PREFIX}/{namespace}/")
+/// The keys of the days before `oldest`. Trends can be many, so only those of such days are read.
+async fn expired(
+    store: &dyn Store,
+    namespace: Uuid,
+    oldest: i64,
+) -> Result<Vec<String>, StoreError> {
+    let mut entries = store.meta_scan(&of_namespace(HOURS, namespace)).await?;
+    entries.retain(|(key, _)| day_of(key) < Some(oldest));
+    let days = BTreeSet::from_iter(entries.iter().filter_map(|(key, _)| day_of(key)));
+    for day in days {
+        entries.extend(store.meta_scan(&of_day(TRENDS, namespace, day)).await?);
+    }
+    Ok(entries.into_iter().map(|(key, _)| key).collect())
 }
 
-fn of_day(namespace: Uuid, day: i64) -> String {
-    format!("{}{day}/", of_namespace(namespace))
+fn of_namespace(prefix: &str, namespace: Uuid) -> String {
+    format!("{prefix}/{namespace}/")
 }
 
-fn of_trend(namespace: Uuid, work_type: &WorkType) -> String {
-    format!("{}trend/{}/", of_namespace(namespace), work_type.key())
+fn of_day(prefix: &str, namespace: Uuid, day: i64) -> String {
+    format!("{}{day}/", of_namespace(prefix, namespace))
 }
 
 fn day_of(key: &str) -> Option<i64> {
-    key.rsplit('/').nth(2)?.parse().ok()
+    key.split('/').nth(2)?.parse().ok()
 }

@@ -40,7 +40,8 @@ impl TestEnv {
     }
 
     async fn entries(&self) -> usize {
-        self.store.meta_scan("statistics/").await.unwrap().len()
+        let hours = self.store.meta_scan("statistics/").await.unwrap();
+        hours.len() + self.store.meta_scan("trends/").await.unwrap().len()
     }
 }
 

@@ -7,7 +7,7 @@ use prost::Message;
 use proto::steadfast::api::v1::{GetTrendResponse, TrendPoint};
 
 use super::{Histogram, POINT, number_of, start_of};
-use crate::explain::work_type::WorkType;
+use crate::explain::work_type::{Category, WorkType};
 use crate::values::formats::statistics::{StoredTrend, StoredTrendPoint};
 use crate::values::time::{Timestamp, wire};
 
@@ -17,7 +17,7 @@ const NAMES_MAX: usize = 200;
 
 /// What one server has counted in one hour.
 #[derive(Clone, Debug, Default)]
-pub struct Trends(BTreeMap<WorkType, Trend>);
+pub struct Trends(BTreeMap<Category, BTreeMap<WorkType, Trend>>);
 
 /// The counts by the number of their point.
 #[derive(Clone, Debug, Default)]
@@ -43,8 +43,10 @@ impl Trends {
         took: Option<Duration>,
         now: Timestamp,
     ) {
-        let key = if self.has_room_for(&work_type) { work_type } else { overflow_of(&work_type) };
-        let counts = self.0.entry(key).or_default().0.entry(number_of(POINT, now)).or_default();
+        let trends = self.0.entry(work_type.category).or_default();
+        let has_room = trends.len() < NAMES_MAX || trends.contains_key(&work_type);
+        let key = if has_room { work_type } else { overflow_of(&work_type) };
+        let counts = trends.entry(key).or_default().0.entry(number_of(POINT, now)).or_default();
         counts.completed += u64::from(!has_failed);
         counts.failed += u64::from(has_failed);
         if let Some(took) = took {
@@ -52,13 +54,8 @@ impl Trends {
         }
     }
 
-    fn has_room_for(&self, work_type: &WorkType) -> bool {
-        self.0.contains_key(work_type)
-            || self.0.keys().filter(|it| it.category == work_type.category).count() < NAMES_MAX
-    }
-
     pub fn iter(&self) -> impl Iterator<Item = (&WorkType, &Trend)> {
-        self.0.iter()
+        self.0.values().flatten()
     }
 }
 
@@ -132,7 +129,6 @@ impl Counts {
 mod tests {
     use super::super::HOUR;
     use super::*;
-    use crate::explain::work_type::Category;
 
     #[test]
     fn two_servers_add_up_in_the_intervals_of_the_period() {
@@ -144,7 +140,7 @@ mod tests {
         }
         trends.add(queue.clone(), true, None, now.before(5 * HOUR));
         trends.add(Category::Function.named("mail"), true, None, now);
-        let bytes = trends.0[&queue].to_bytes();
+        let bytes = trends.0[&queue.category][&queue].to_bytes();
         let sum = Trend::sum([&bytes[..], b"damaged", &bytes[..]].into_iter());
 
         for (period, count, failed) in
