@@ -150,7 +150,7 @@ impl Activity {
             update_mask: Some(mask),
             ..Default::default()
         };
-        context.call(request).await?;
+        warn_if_capped(new, &context.call(request).await?.activity_options.unwrap_or_default());
         if let Some(queue) = &new.task_queue {
             workers::warn_if_absent(context, queue, TaskQueueType::Activity).await;
         }
@@ -162,6 +162,27 @@ impl Activity {
         let owner = workflow.map(|it| format!(" of the workflow {it}")).unwrap_or_default();
         let json = object! { "id": id, "workflowId": workflow, "runId": self.run_id };
         context.confirm(&json, &format!("{done} the activity {id}{owner}."))
+    }
+}
+
+/// The server shortens a timeout to the one that contains it.
+fn warn_if_capped(asked: &NewOptions, applied: &ActivityOptions) {
+    for (name, asked, applied, outer) in [
+        (
+            "start-to-close",
+            asked.start_to_close_timeout,
+            applied.start_to_close_timeout,
+            "schedule-to-close",
+        ),
+        ("heartbeat", asked.heartbeat_timeout, applied.heartbeat_timeout, "start-to-close"),
+    ] {
+        let applied = applied.and_then(|it| std::time::Duration::try_from(it).ok());
+        if let Some(applied) = applied.filter(|_| applied < asked) {
+            let applied = text::duration::precise(applied);
+            super::context::remark(&format!(
+                "The {name} timeout is only {applied}. To allow more, also raise --{outer}-timeout.\n"
+            ));
+        }
     }
 }
 

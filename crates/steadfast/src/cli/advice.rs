@@ -39,6 +39,8 @@ pub(super) struct Start {
     pub task_queue: String,
     /// Whether it still runs, and must end first.
     pub replaces: bool,
+    /// Whether the new start needs a longer timeout.
+    pub has_timed_out: bool,
     /// Each argument as JSON.
     pub input: Vec<String>,
 }
@@ -114,6 +116,7 @@ fn start_workflow(id: &str, start: Option<&Start>, target: &Target) -> Option<St
     };
     let mut flags = vec![("--task-queue", start.task_queue.as_str()), ("--id", id)];
     flags.extend(start.input.iter().map(|input| ("--input", input.as_str())));
+    flags.extend(start.has_timed_out.then_some(("--execution-timeout", "DURATION")));
     let verb = if start.replaces { "workflow start --replace" } else { "workflow start" };
     own(verb, &[&start.workflow_type], &flags, target)
 }

@@ -52,6 +52,19 @@ pub(super) fn indented(payloads: Option<&Payloads>) -> String {
     shown(payloads, json::indented).join("\n")
 }
 
+/// As [`indented`], among other fields. A large value would push those off the screen.
+pub(super) fn excerpt(payloads: Option<&Payloads>) -> String {
+    const CHARACTERS_MAX: usize = 4000;
+    let layout = |json: &str| match json.char_indices().nth(CHARACTERS_MAX) {
+        None => json::indented(json),
+        Some((end, _)) => {
+            let size = text::size(json.len() as u64);
+            format!("{}… (-o json prints all {size})", json::indented(&json[..end]))
+        }
+    };
+    shown(payloads, layout).join("\n")
+}
+
 /// For a cell of a table.
 pub(super) fn in_short(payloads: Option<&Payloads>) -> String {
     shown(payloads, |json| json::in_one_line(&text::cut(json, 200))).join(", ")

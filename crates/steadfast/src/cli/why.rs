@@ -167,7 +167,7 @@ impl Answer {
     fn is_stuck(&self) -> bool {
         let is_failing = matches!(
             (subject(&self.target).0, self.why.condition(), self.why.reason()),
-            ("job-queue", _, Reason::JobsFailed)
+            ("job-queue", Condition::Failed, Reason::JobsFailed)
                 | ("function", Condition::Failed, _)
                 | (_, _, Reason::ScheduleActionFails)
         );
@@ -241,6 +241,7 @@ async fn complete(client: &Client, namespace: &str, why: &Explanation, target: &
             let is_wrong = why.reason() == Reason::UnknownWorkflowType;
             target.start = Some(Start {
                 workflow_type: if is_wrong { "TYPE".to_owned() } else { workflow_type },
+                has_timed_out: why.condition() == Condition::TimedOut,
                 replaces: is_wrong || !again.value.is_empty(),
                 task_queue: match &*again.value {
                     "" => started.task_queue.unwrap_or_default().name,

@@ -163,6 +163,14 @@ pub(crate) struct StartWorkflow {
     #[command(flatten)]
     pub input: Input,
 
+    /// The time limit for the workflow, with its retries and all runs that continue it. Default: none.
+    #[arg(long, value_name = "SPAN", value_parser = parse_span)]
+    pub execution_timeout: Option<Duration>,
+
+    /// The time limit for each run. Default: none.
+    #[arg(long, value_name = "SPAN", value_parser = parse_span)]
+    pub run_timeout: Option<Duration>,
+
     /// If a workflow with this id is running, terminate it first.
     #[arg(long, requires = "id")]
     pub replace: bool,

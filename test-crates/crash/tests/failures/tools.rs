@@ -63,7 +63,7 @@ async fn why_says_what_is_wrong_and_which_command_helps() {
     let (_, page, _) = why(&["order 1", "--activity-id", "charge"]).await;
     assert!(page.lines().next().unwrap().contains("card refused"), "{page}");
     let retry = format!(
-        "temporal activity reset --identity steadfast-retry --activity-id charge --workflow-id 'order 1' --address {}\n",
+        "steadfast activity retry charge --workflow-id 'order 1' --address {}\n",
         scene.server.address
     );
     assert!(page.contains(&retry), "{page}");
@@ -104,10 +104,10 @@ async fn why_says_how_a_failed_workflow_continues() {
 
     let (_, page, _) = steadfast(&["why", "order", "--address", &scene.server.address]).await;
     // Event 4 is the end of the workflow task that scheduled the activity.
-    let reset = "temporal workflow reset --workflow-id order --event-id 4 --reason REASON";
+    let reset = "steadfast workflow reset order --event-id 4";
     assert!(page.contains(reset), "{page}");
-    let again = r#"--task-queue q --input '"it'\''s 7"' --address"#;
-    assert!(page.contains("temporal workflow start --workflow-id order --type "), "{page}");
+    let again = r#"--task-queue q --id order --input '"it'\''s 7"' --address"#;
+    assert!(page.contains("steadfast workflow start "), "{page}");
     assert!(page.contains(again), "{page}");
     scene.stop().await;
 }

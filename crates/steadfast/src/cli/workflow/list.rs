@@ -43,8 +43,19 @@ fn query(asked: &ListWorkflows) -> String {
     match asked.query.as_deref().map(text::typed::plain_quotes) {
         None => of_flags,
         Some(query) if of_flags.is_empty() => query.into_owned(),
-        Some(query) => format!("({query}) AND {of_flags}"),
+        Some(query) => match split_order(&query) {
+            ("", order) => format!("{of_flags} {order}"),
+            (conditions, order) => format!("({conditions}) AND {of_flags} {order}"),
+        },
     }
+}
+
+/// The conditions of a query, and its `ORDER BY`. If a quote follows these words, they are part of a string.
+fn split_order(query: &str) -> (&str, &str) {
+    let start = query.to_ascii_lowercase().rfind("order by ");
+    let start = start.filter(|start| !query[*start..].contains(['\'', '"']));
+    let (conditions, order) = query.split_at(start.unwrap_or(query.len()));
+    (conditions.trim(), order)
 }
 
 fn condition(status: Status) -> String {
@@ -88,5 +99,16 @@ impl Item for WorkflowExecutionInfo {
             "startedAt": rfc_3339(of_wire(self.start_time)),
             "finishedAt": rfc_3339(of_wire(self.close_time)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_order_is_no_condition() {
+        assert_eq!(split_order("A = 'b' ORDER BY C"), ("A = 'b'", "ORDER BY C"));
+        assert_eq!(split_order("A = 'order by c'"), ("A = 'order by c'", ""));
     }
 }

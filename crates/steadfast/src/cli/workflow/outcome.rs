@@ -63,7 +63,7 @@ impl Outcome {
     pub(super) fn fields(&self) -> [(&'static str, String); 4] {
         let label = if self.status == Status::Terminated { "Reason" } else { "Error" };
         [
-            ("Result", payloads::indented(self.result.as_ref())),
+            ("Result", payloads::excerpt(self.result.as_ref())),
             (label, self.error.clone()),
             ("Stack", self.stack.trim_end().to_owned()),
             ("Next run", self.next_run_id.clone()),

@@ -67,6 +67,7 @@ async fn checked(context: &Context<'_>, run: &Run, wanted: i64) -> Result<i64> {
         if id != wanted {
             earlier = is_reset_point(kind).then_some(id).or(earlier);
         } else if is_reset_point(kind) || kind == EventType::WorkflowTaskStarted {
+            // The API also takes the start of a task, although `show` marks only its end.
             return Ok(id);
         } else {
             let hint =

@@ -85,7 +85,7 @@ fn summary(
         ("Status", status_word(info.status()) + note),
         ("Started", context.time(of_wire(info.start_time))),
         ("Ended", context.time(of_wire(info.close_time))),
-        ("Input", payloads::indented(input)),
+        ("Input", payloads::excerpt(input)),
     ];
     all.extend(outcome.fields());
     if info.status() != WorkflowExecutionStatus::Completed {

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use client::parts::{execution, queue, request_id};
+use engine::values::time::wire;
 use proto::temporal::api::common::v1::WorkflowType;
 use proto::temporal::api::enums::v1::{
     TaskQueueType, WorkflowExecutionStatus, WorkflowIdConflictPolicy,
@@ -40,6 +41,8 @@ async fn new_run(context: &Context<'_>, asked: &StartWorkflow, id: &str) -> Resu
         workflow_type: Some(WorkflowType { name: asked.workflow_type().to_owned() }),
         task_queue: queue(&asked.task_queue),
         input: payloads::read(&asked.input)?,
+        workflow_execution_timeout: asked.execution_timeout.map(wire),
+        workflow_run_timeout: asked.run_timeout.map(wire),
         identity: identity(),
         request_id: request_id(),
         workflow_id_conflict_policy: if asked.replace { TerminateExisting } else { Fail }.into(),
@@ -55,8 +58,13 @@ async fn new_run(context: &Context<'_>, asked: &StartWorkflow, id: &str) -> Resu
 
 /// Follows the workflow to its last run. As text, a result is all of the standard output.
 async fn wait(context: &Context<'_>, id: &str, mut run_id: String) -> Result<ExitCode> {
+    let interrupted = |error| {
+        user_error!(
+            "the workflow {id} has started, so do not start it again; only the wait for its result failed: {error}"
+        )
+    };
     let outcome = loop {
-        match Outcome::of(context, execution(id, &run_id)).await? {
+        match Outcome::of(context, execution(id, &run_id)).await.map_err(interrupted)? {
             last if last.next_run_id.is_empty() => break last,
             earlier => run_id = earlier.next_run_id,
         }
