@@ -35,7 +35,7 @@ SITUATIONS = [
     ("run removed", "WAITING", r"^No app has the function removed-sleeper any more"),
     ("shop-sync", "STUCK", r"^4 runs are stuck: the step push has failed 5 times"),
     ("shop-flaky", "RETRYING", r"^A run is retrying: the step load has failed"),
-    ("shop-doomed", "FAILED", r"^The run that has ended last has failed with .*no such account"),
+    ("shop-doomed", "FAILED", r"^The most recent run failed with .*no such account"),
     ("shop-plain", "PAUSED", r"^The function is paused; 1 event waits for it"),
     ("shop-exclusive", "WAITING", r"^Its flow control holds back 1 call: concurrency: 1 per event.data.tenant"),
     ("shop-debounced", "WAITING", r"^Its flow control holds back 1 event: debounce"),

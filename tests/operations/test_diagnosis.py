@@ -264,3 +264,14 @@ def test_an_expected_error_sends_no_alert_and_hides_nothing_else(watched):
     ]
     request("DELETE", f"/api/v1/namespaces/default/expected-errors/{mark}", address=watched.server.http_address)
     assert watched.hook.wait_for("JobsFailed", count=3)["summary"] == "1 job of pay has failed with declined."
+
+
+def test_a_flood_of_expected_errors_hides_no_older_error(watched):
+    mark_as_expected(watched, {"workType": {"jobQueue": "pay"}, "error": "declined"})
+    job_that_fails(watched.server, "pay", "gateway down")
+    for _ in range(11):
+        jobs(watched.server, "pay", "addMany", jobs=[{}] * 100)
+    for _ in range(1100):
+        fail_next_job(watched.server, "pay", "declined")
+    job_that_fails(watched.server, "pay", "gateway down")
+    assert watched.problem("JOBS_FAILED", 2)["error"] == "gateway down"

@@ -17,6 +17,9 @@ const TRACES_MAX: usize = 5;
 /// The message of the link that the server puts at the end of a chain that is too long.
 pub const CAUSES_OMITTED: &str = "further causes were left out";
 
+/// What stands for a failure that has neither a type nor a message.
+pub const NO_MESSAGE: &str = "an error without a message";
+
 /// A failure and its causes.
 pub fn chain(failure: &Failure) -> impl Iterator<Item = &Failure> {
     std::iter::successors(Some(failure), |link| cause_of(link))
@@ -162,7 +165,7 @@ fn words(link: &Failure) -> String {
         _ => typed(thrown(link).kind, &own_words(link)),
     };
     match text.trim_end_matches('.') {
-        "" => "an error without a message".to_owned(),
+        "" => NO_MESSAGE.to_owned(),
         text => text.to_owned(),
     }
 }

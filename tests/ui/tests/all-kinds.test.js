@@ -31,7 +31,7 @@ test('the overview shows failed jobs, and only the kinds that the namespace uses
   assert.equal(await text(page, '.nav [href$="job-queues"] .n'), '1');
   assert.equal(await page.getByRole('img', { name: 'Failed jobs, last three hours: 2' }).count(), 1);
   assert.doesNotMatch(await text(page), /workflow|function/i);
-  await page.getByRole('link', { name: 'Retry all…' }).click();
+  await page.getByRole('link', { name: 'Retry these…' }).click();
   assert.match(await text(page), /2 (failed )?jobs/);
   await close();
 });

@@ -65,7 +65,7 @@ for (const [shape, value] of Object.entries({ 'many values': Array(1_000_000).fi
     await pre.getByText('the end').waitFor();
     const { length } = await pre.innerText();
     assert.ok(length < 10_000);
-    await pre.getByRole('button', { name: /more/ }).click();
+    await pre.getByRole('button', { name: /more/ }).last().click();
     assert.ok((await pre.innerText()).length > length);
     assert.ok((await copied(page)) === data);
     await close();

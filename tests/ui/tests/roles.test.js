@@ -216,7 +216,7 @@ test('no page offers what the visitor may not do', async () => {
   // Some actions open their form within a page that a reader may see.
   assert.deepEqual(reader.texts.filter((text) => text.endsWith('…')).sort(), ['Query the workflow…', 'Settings…']);
   const actions = [
-    'Signal…', 'Retry now', 'Retry all…', 'Start again', 'Add a job…', 'Start an activity…', 'Backfill…', 'Stop…', 'Change limit…', 'Save this view…', 'Delete this view…',
+    'Signal…', 'Retry now', 'Retry these…', 'Start again', 'Add a job…', 'Start an activity…', 'Backfill…', 'Stop…', 'Change limit…', 'Save this view…', 'Delete this view…',
   ];
   assert.deepEqual(actions.filter((text) => !writer.texts.includes(text)), []);
 });

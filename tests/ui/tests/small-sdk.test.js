@@ -77,7 +77,7 @@ describe('the small SDK', { concurrency: true }, () => {
 
     await page.goto(new URL(s.path(), page.url()).href);
     await reloadUntil(page, '#problems', /1 order workflow is stuck at the step charge.*503 from the bank/s);
-    assert.doesNotMatch(await text(page, '#problems'), /Retry all/);
+    assert.doesNotMatch(await text(page, '#problems'), /Retry these/);
     await close();
   });
 

@@ -65,12 +65,16 @@ pub(crate) async fn list(
     let condition = read(&request.condition)
         .or_else(|_| read(&text::typed::plain_quotes(&request.condition)))
         .map_err(|error| WireError::invalid(error.to_string()))?;
-    condition.iter().try_for_each(Expression::check_patterns)?;
+    let patterns = condition.iter().try_for_each(Expression::check_patterns);
     let after = moment(&frontend, "after", &request.after)?.unwrap_or(Timestamp::MIN);
     let before = moment(&frontend, "before", &request.before)?.unwrap_or(Timestamp(i64::MAX));
     let (count, now) = (page_size(request.page_size, PAGE_MAX), frontend.node.clock.read().wall());
     let search = Search { request, condition, within: after..before, count, now };
     let page = frontend.node.shards.read_bus(&namespace, |found| search.page(found)).await?;
+    // An invalid pattern matches nothing. Another part of the condition may still match, also on another page.
+    if page.events.is_empty() && page.next.is_none() && search.request.before.is_empty() {
+        patterns?;
+    }
     let progress = own::SearchProgress {
         examined: page.examined as i64,
         total: 0,

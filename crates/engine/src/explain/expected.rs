@@ -20,20 +20,19 @@ pub struct Expected {
 impl Expected {
     pub fn new<'e>(errors: impl Iterator<Item = &'e ExpectedError>) -> Self {
         let keys = errors.filter_map(|it| it.key.as_ref());
-        // Callers may give an error with its ids in place of its form.
-        let forms = keys.flat_map(|key| [key.error.clone(), text::fingerprint(&key.error)]);
-        Self { forms: forms.collect() }
+        Self { forms: keys.map(|key| key.error.clone()).collect() }
     }
 
     pub fn contains(&self, form: &str) -> bool {
-        self.forms.contains(&one_line(form))
+        self.forms.contains(&normalized(form))
     }
 }
 
 /// What marks the failures with this form as expected. Failures without a message can have any cause, so they have no key.
 pub fn key_of(work_type: &WorkType, form: &str) -> Option<ErrorKey> {
-    let error = one_line(form);
-    (!error.is_empty()).then(|| ErrorKey { work_type: Some(work_type.to_proto()), error })
+    let error = normalized(form);
+    let has_message = !error.is_empty() && error != sdk_failures::failure::NO_MESSAGE;
+    has_message.then(|| ErrorKey { work_type: Some(work_type.to_proto()), error })
 }
 
 /// The entry for a key. Its id begins with [`WorkType::key`], and is the same for the same error.
@@ -69,10 +68,10 @@ pub fn check_count(others: usize) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Forms in a browser change line breaks and control characters.
-fn one_line(error: &str) -> String {
+/// Callers may give an error with its ids in place of its form, and browsers change line breaks and control characters.
+fn normalized(error: &str) -> String {
     let words = error.split(|it: char| it.is_whitespace() || it.is_control());
-    Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ")
+    text::fingerprint(&Vec::from_iter(words.filter(|word| !word.is_empty())).join(" "))
 }
 
 #[cfg(test)]
@@ -88,6 +87,7 @@ mod tests {
     #[test]
     fn only_the_whole_form_is_expected() {
         for typed in ["card # declined", " card 4242424242\r\ndeclined "] {
+            assert_eq!(marked(typed).unwrap(), marked("card # declined").unwrap());
             let expected = Expected::new(marked(typed).iter());
             assert!(expected.contains("card #\ndeclined"));
             for other in ["card # declined: gateway down", "declined", ""] {
@@ -98,6 +98,7 @@ mod tests {
 
     #[test]
     fn entries_have_limits() {
+        assert!(marked(sdk_failures::failure::NO_MESSAGE).is_err());
         assert!(marked(" \n").is_err());
         assert!(marked(&"x".repeat(BYTES_MAX + 1)).is_err());
         assert!(check_count(COUNT_MAX - 1).is_ok());

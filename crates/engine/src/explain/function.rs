@@ -186,7 +186,7 @@ fn failed(Facts { ended, .. }: &Facts) -> Option<Finding> {
     let (last, count) =
         (ended.first().filter(has_failed)?, ended.iter().take_while(has_failed).count());
     let subject = match count {
-        1 => say("The run that has ended last has failed with "),
+        1 => say("The most recent run failed with "),
         _ => say(&format!("The {count} runs that have ended last have failed, the latest with ")),
     };
     Some(failure(subject, last))

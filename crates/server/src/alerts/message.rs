@@ -75,7 +75,9 @@ impl Message {
         let began = utc(alert.since, "%Y-%m-%d %H:%M:%S UTC");
         let detail = match status {
             Status::Resolved if alert.is_failure() => {
-                format!("First at {began}. It is no longer new, but work may still end this way.")
+                format!(
+                    "First at {began}. It is no longer new or was marked as expected, but work may still end this way."
+                )
             }
             Status::Resolved => format!("It began at {began}."),
             _ if alert.detail_has_time => alert.detail.clone(),

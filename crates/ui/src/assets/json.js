@@ -7,6 +7,7 @@
 {
   const LINES_AT_ONCE = 400;
   const CHILDREN_AT_ONCE = 100;
+  const RANGES_MAX = 10;
   const CHARACTERS_AT_ONCE = 5000;
   const CHARACTERS_PER_LINE = 100;
   const OPEN_DEPTH_MAX = 12;
@@ -87,20 +88,34 @@
     return token;
   };
 
-  /** @type {(children: Value[], first: number, depth: number, budget?: Budget) => Node} */
-  const drawChildren = (children, first, depth, budget = { lines: LINES_AT_ONCE }) => {
+  /** @type {(children: Value[], range: [number, number], depth: number, budget?: Budget) => Node} */
+  const drawChildren = (children, [first, end], depth, budget = { lines: LINES_AT_ONCE }) => {
     const lines = document.createDocumentFragment();
     const newLine = `\n${INDENT.repeat(depth)}`;
     let next = first;
     // Beyond the budget, some more are drawn folded, so that one large child does not hide the others.
-    while (next < children.length && next < first + CHILDREN_AT_ONCE && budget.lines > -LINES_AT_ONCE) {
+    while (next < end && next < first + CHILDREN_AT_ONCE && budget.lines > -LINES_AT_ONCE) {
       lines.append(newLine, drawValue(children[next], depth, budget));
       next += 1;
       if (next < children.length) lines.append(",");
     }
-    const left = children.length - next;
-    if (left > 0) lines.append(more(newLine, counted(left, "more item"), () => drawChildren(children, next, depth)));
+    lines.append(...drawRanges(children, [next, end], depth));
     return lines;
+  };
+
+  /**
+   * A few buttons that share a range, so that each child of a long array is only some clicks away.
+   * @type {(children: Value[], range: [number, number], depth: number) => Node[]}
+   */
+  const drawRanges = (children, [first, end], depth) => {
+    const size = CHILDREN_AT_ONCE * Math.ceil((end - first) / CHILDREN_AT_ONCE / RANGES_MAX);
+    const buttons = [];
+    for (let start = first; start < end; start += size) {
+      const stop = Math.min(start + size, end);
+      const label = `${counted(stop - start, "more item")}, from index ${start.toLocaleString("en")}`;
+      buttons.push(more(`\n${INDENT.repeat(depth)}`, label, () => drawChildren(children, [start, stop], depth)));
+    }
+    return buttons;
   };
 
   /** Adds the children of a value to its line. @type {(line: HTMLElement, value: Value, depth: number, budget: Budget) => void} */
@@ -109,7 +124,7 @@
     const folded = span("folded", ` ${counted(children.length, "item")} `);
     /** @type {(isOpen: boolean, budget?: Budget) => void} */
     const setOpen = (isOpen, budget) => {
-      if (isOpen && !inside.hasChildNodes()) inside.append(drawChildren(children, 0, depth + 1, budget), end ? `\n${INDENT.repeat(depth)}` : "");
+      if (isOpen && !inside.hasChildNodes()) inside.append(drawChildren(children, [0, children.length], depth + 1, budget), end ? `\n${INDENT.repeat(depth)}` : "");
       inside.hidden = !isOpen;
       toggle.ariaExpanded = String(isOpen);
       if (isOpen) folded.remove();

@@ -2,6 +2,7 @@
 
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
+use proto::steadfast::api::v1::work_type::Name;
 use proto::steadfast::api::v1::{
     DeleteExpectedErrorRequest, ErrorKey, ExpectedError, ListExpectedErrorsRequest,
     SetExpectedErrorRequest,
@@ -78,6 +79,7 @@ async fn form(view: View, typed: Typed) -> Result<Response, Failure> {
             (typed.problem())
             p { "This error of the " (work_type::link(&view, &work)) " will " b { "leave the overview and send no more alerts" } ":" }
             pre tabindex="0" { (typed.get("error")) }
+            (scope(&work, typed.get("error")))
             p.soft { "The failed work stays in lists and charts. Other errors, stuck work and failing schedules are still reported. You can undo this at any time." }
             (hidden(work_type::values(&work).with("error", typed.get("error")).pairs()))
             (typed.text("note", "Note", "Optional: tell your colleagues why this error is expected."))
@@ -85,6 +87,15 @@ async fn form(view: View, typed: Typed) -> Result<Response, Failure> {
         }
     };
     Ok(Page::new(Place::Overview, MARK, main).show(&view).await)
+}
+
+/// The mark covers all errors that the overview shows as one, so the visitor must know what that leaves out.
+fn scope(work: &Name, error: &str) -> Markup {
+    html! {
+        @if error.contains('#') { p.note.is-warn { code { "#" } " matches any id, address or number with four or more digits." } }
+        @if error.contains('…') { p.note.is-warn { "This error is shortened. The mark covers every error that begins like it." } }
+        @if matches!(work, Name::WorkflowType(_)) { p.note { "Only the first line of a workflow's error is compared." } }
+    }
 }
 
 async fn mark(view: View, mut typed: Typed) -> Result<Response, Failure> {

@@ -21,6 +21,9 @@ const ACTIVE_MAX: u32 = 25;
 /// How many schedulers are read. One that has stopped has an early time, so it is among the first.
 const SCHEDULERS_MAX: u32 = 20;
 
+/// How many further pages of failed jobs are read if expected errors take up the sample.
+const EXTRA_PAGES_MAX: usize = 9;
+
 /// How much is read of one queue.
 #[derive(Clone, Copy)]
 pub(super) struct Effort {
@@ -82,11 +85,7 @@ impl Diagnosis<'_> {
             queue.groups = read!(self, name, Kind::Groups(ListGroups::default()) => Groups);
         }
         if signs.failures {
-            let after = Some(server.now.before(FAILURES_COUNT_FOR).0 / 1_000_000);
-            let list = ListErrors { after, limit: effort.errors.try_into().unwrap_or(u32::MAX) };
-            queue.errors = read!(self, name, Kind::Errors(list) => Errors);
-            let work_type = Category::JobQueue.named(name);
-            queue.expected = self.frontend.node.expected_errors.of(self.namespace.id, &work_type);
+            self.add_errors(&mut queue, effort, server.now).await?;
         }
         if signs.schedulers {
             let list = ListSchedulers {
@@ -100,6 +99,28 @@ impl Diagnosis<'_> {
             queue.flows = self.flows_of(name, effort, server).await?;
         }
         Ok(queue)
+    }
+
+    async fn add_errors(
+        self,
+        queue: &mut JobQueue,
+        effort: Effort,
+        now: Timestamp,
+    ) -> Result<(), WireError> {
+        let name = &queue.described.name.clone();
+        let work_type = Category::JobQueue.named(name);
+        queue.expected = self.frontend.node.expected_errors.of(self.namespace.id, &work_type);
+        let after = Some(now.before(FAILURES_COUNT_FOR).0 / 1_000_000);
+        let limit = effort.errors.try_into().unwrap_or(u32::MAX);
+        let page = |cursor| Kind::Errors(ListErrors { after, limit, cursor });
+        queue.errors = read!(self, name, page(None) => Errors);
+        for _ in 0..EXTRA_PAGES_MAX {
+            let is_crowded =
+                queue.has_expected_failures() && queue.unexpected_count() < limit.into();
+            let Some(cursor) = queue.errors.cursor.take().filter(|_| is_crowded) else { break };
+            queue.add_older(read!(self, name, page(Some(cursor)) => Errors));
+        }
+        Ok(())
     }
 
     /// Reads what the explanation of one job needs of its queue.

@@ -82,9 +82,8 @@ fn is_reported(queue: &JobQueue, group: &ErrorGroup) -> bool {
 /// If expected errors fill the sample, the server must not imply that no other job has failed.
 pub(super) fn unchecked(queue: &JobQueue) -> Option<Trouble> {
     let groups = &queue.errors.failed;
-    let has_expected = groups.iter().any(|group| queue.expected.contains(&group.form));
     let has_others = groups.iter().any(|group| is_reported(queue, group));
-    if !queue.errors.has_more_failed || !has_expected || has_others {
+    if !queue.errors.has_more_failed || !queue.has_expected_failures() || has_others {
         return None;
     }
     let count = groups.iter().map(|group| group.count).sum();

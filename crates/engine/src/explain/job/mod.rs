@@ -58,6 +58,36 @@ pub struct Workers {
 }
 
 impl JobQueue {
+    /// How many of the failed jobs in `errors` have an error that is not expected.
+    pub fn unexpected_count(&self) -> u64 {
+        let groups = self.errors.failed.iter().filter(|it| !self.expected.contains(&it.form));
+        groups.map(|group| group.count).sum()
+    }
+
+    pub fn has_expected_failures(&self) -> bool {
+        self.errors.failed.iter().any(|group| self.expected.contains(&group.form))
+    }
+
+    /// Adds the next page of failed jobs.
+    pub fn add_older(&mut self, page: Errors) {
+        let groups = &mut self.errors.failed;
+        for older in page.failed {
+            match groups
+                .iter_mut()
+                .find(|it| it.form == older.form && it.is_recurring == older.is_recurring)
+            {
+                Some(known) => {
+                    known.count += older.count;
+                    known.first_at = older.first_at;
+                }
+                None => groups.push(older),
+            }
+        }
+        groups.sort_by_key(|group| std::cmp::Reverse(group.count));
+        self.errors.has_more_failed = page.has_more_failed;
+        self.errors.cursor = page.cursor;
+    }
+
     fn name(&self) -> &str {
         &self.described.name
     }

@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use proto::steadfast::jobs::v1::{ErrorGroup, Errors, Job, JobState, ListErrors};
 
-use super::{LIMIT, Paging, Read, Reader};
+use super::{LIMIT, Paging, Read, Reader, cursor_at};
 use crate::jobs::failures::{beginning_of, form_of, recurrence};
 use crate::jobs::keys::Keys;
 use crate::jobs::transaction::decode;
 use crate::values::formats::queue_set::{JobNumber, QueueHead, StoredJob};
 
-/// The rows of some jobs, and whether there are more.
+/// The rows of some jobs, and the cursor after them if there are more.
 #[derive(Default)]
 struct Sample<'r> {
     rows: Vec<Option<&'r Bytes>>,
-    has_more: bool,
+    cursor: Option<String>,
 }
 
 impl<'r> Reader<'r> {
@@ -30,14 +30,14 @@ impl<'r> Reader<'r> {
             failed = self.sample(
                 keys,
                 line.clone().signed(after).done()..line.range().end,
-                true,
-                limit,
+                Paging { reverse: true, limit, cursor: list.cursor.as_deref(), skip: 0 },
             )?;
         }
-        if head.retrying > 0 {
-            retrying = self.sample(keys, keys.retrying().range(), false, limit)?;
+        if list.cursor.is_none() && head.retrying > 0 {
+            retrying =
+                self.sample(keys, keys.retrying().range(), Paging { limit, ..Paging::default() })?;
         }
-        if head.removed_failure_at.is_some_and(|at| at >= after) {
+        if list.cursor.is_none() && head.removed_failure_at.is_some_and(|at| at >= after) {
             removed = self.row::<Errors>(keys.removed_failures())?.unwrap_or_default().removed;
             removed.retain(|group| group.last_at >= after);
             removed.sort_by_key(|group| Reverse(group.count));
@@ -47,8 +47,9 @@ impl<'r> Reader<'r> {
             failed: grouped(&failed, |job| job.state() == JobState::Failed)?,
             retrying: grouped(&retrying, |job| job.finished_at.is_none())?,
             removed,
-            has_more_failed: failed.has_more,
-            has_more_retrying: retrying.has_more,
+            has_more_failed: failed.cursor.is_some(),
+            has_more_retrying: retrying.cursor.is_some(),
+            cursor: failed.cursor,
         })
     }
 
@@ -57,14 +58,16 @@ impl<'r> Reader<'r> {
         &mut self,
         keys: Keys,
         range: std::ops::Range<Bytes>,
-        reverse: bool,
-        limit: usize,
+        paging: Paging<'_>,
     ) -> Read<Sample<'r>> {
-        let page = self.page(range, Paging { reverse, limit: limit + 1, ..Paging::default() })?;
+        let limit = paging.limit;
+        let page = self.page(range, Paging { limit: limit + 1, ..paging })?;
         let entries = page.rows.iter().take(limit);
         let numbers = entries.map(|(_, value)| Ok(decode::<JobNumber>(value.clone())?.number));
         let rows = self.job_rows(keys, &numbers.collect::<Read<Vec<_>>>()?)?;
-        Ok(Sample { has_more: page.cursor.is_some() || rows.len() < page.rows.len(), rows })
+        let has_more = page.cursor.is_some() || rows.len() < page.rows.len();
+        let last = page.rows.iter().take(rows.len()).next_back().filter(|_| has_more);
+        Ok(Sample { cursor: last.map(|(key, _)| cursor_at(key)), rows })
     }
 }
 

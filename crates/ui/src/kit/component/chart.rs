@@ -76,15 +76,20 @@ pub(crate) struct Column {
     pub bars: Vec<(&'static str, f64)>,
 }
 
+impl Column {
+    pub(crate) fn height(&self) -> f64 {
+        most(self.bars.iter().map(|(_, value)| value))
+    }
+}
+
 /// Bars over time, on one scale. Each column has its text as a tooltip.
 pub(crate) fn columns(label: &str, columns: &[Column]) -> Markup {
     const SMALLEST: f64 = 1.0;
     let most = most(columns.iter().flat_map(|it| &it.bars).map(|(_, value)| value));
-    let is_drawn = |column: &Column| column.bars.iter().any(|(_, value)| *value > 0.0);
     html! {
         svg viewBox={ "0 0 " (columns.len()) " 40" } preserveAspectRatio="none" role="img" aria-label=(label) {
             line x2=(columns.len()) y1="40" y2="40" vector-effect="non-scaling-stroke" {}
-            @for (x, column) in columns.iter().enumerate().filter(|(_, column)| is_drawn(column)) {
+            @for (x, column) in columns.iter().enumerate().filter(|(_, column)| column.height() > 0.0) {
                 g {
                     title { (column.text) }
                     rect.hover x=(x) width=".8" height="40" {}

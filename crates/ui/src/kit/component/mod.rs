@@ -22,7 +22,7 @@ pub(crate) mod work_type;
 use maud::{Markup, Render, html};
 use proto::steadfast::api::v1::link::Target;
 use proto::steadfast::api::v1::span::Value;
-use proto::steadfast::api::v1::{Condition, Explanation, Level, Link, Span, Text};
+use proto::steadfast::api::v1::{Condition, Explanation, Level, Link, Reason, Span, Text};
 
 pub(crate) use self::condition::{Style, st, style};
 use crate::kit::values::Values;
@@ -83,11 +83,14 @@ pub(crate) fn why(
     if says_only_completed(explanation) {
         return html! { section id="answer" data-live hidden {} };
     }
+    // The page of a job has its progress and its times.
+    let is_routine = explanation.reason() == Reason::JobRuns
+        && explanation.evidence.iter().all(|it| it.level() == Level::Info);
     html! {
         section class={ "why " (style.class) } aria-labelledby="why" id="answer" data-live {
             h2 id="why" { (question) }
             (why_say(view, explanation))
-            (why_cols(view, explanation, actions, help))
+            @if !is_routine { (why_cols(view, explanation, actions, help)) }
         }
     }
 }

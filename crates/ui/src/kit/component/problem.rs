@@ -77,15 +77,15 @@ fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str
         // Without the type of an activity, a step of the small SDK fails. Only its worker retries that.
         Reason::ActivityFails if !query.is_empty() && !problem.activity_type.is_empty() => {
             let all = [("about", "workflows"), ("all", "1"), ("action", "retry"), ("query", query)];
-            (Values::of(all).after(&view.link(["start-batch-operation"])), "Retry all…")
+            (Values::of(all).after(&view.link(["start-batch-operation"])), "Retry these…")
         }
         // Without an example, the queue has not kept the jobs.
         Reason::JobsFailed if !problem.job_id.is_empty() => {
-            (bulk_link::for_jobs(view, job_queue, "retry-all", &with_error), "Retry all…")
+            (bulk_link::for_jobs(view, job_queue, "retry-all", &with_error), "Retry these…")
         }
         Reason::FunctionFails if problem.level() == Level::Error && !error.is_empty() => (
             bulk_link::for_runs(view, function_id, "replay", &with_error.with("status", "Failed")),
-            "Rerun all…",
+            "Rerun these…",
         ),
         Reason::Paused if !function_id.is_empty() => {
             (view.link(["functions", function_id, "resume"]), "Resume…")
@@ -145,7 +145,7 @@ pub(crate) fn action_button(view: &View, action: &Action) -> Markup {
         ActionKind::ResumeJobQueue => (change("resume", ""), "Resume queue…"),
         ActionKind::RetryFailedJobs => (
             bulk_link::for_jobs(view, &job.queue, "retry-all", &Values::of([("error", name)])),
-            "Retry all…",
+            "Retry these…",
         ),
         ActionKind::ResumeFunction => {
             (view.link(["functions", name, "resume"]), "Resume function…")

@@ -86,12 +86,19 @@ impl<'v> Trend<'v> {
         let with_time = |point: &TrendPoint| {
             let start = self.view.when(time(point.start_time.as_ref()).unwrap_or_default());
             let column = column_of(point);
-            Column { text: format!("From {start}: {}", column.text), ..column }
+            Column { text: format!("{}, from {start}", column.text), ..column }
         };
         let all = Vec::from_iter(self.found.points.iter().map(with_time));
+        let peak = all
+            .iter()
+            .filter(|it| it.height() > 0.0)
+            .max_by(|a, b| a.height().total_cmp(&b.height()));
         html! {
             div.chart {
-                p.head { span.soft { (title) } " " b { (total) } }
+                p.head {
+                    span.soft { (title) } " " b { (total) }
+                    @if let Some(peak) = peak { span.peak.soft.end { "Highest bar: " (peak.text) } }
+                }
                 (columns(&format!("{title}, last {}: {total}", self.period.label), &all))
                 (axis(&format!("{} ago", self.period.label), None))
             }

@@ -118,7 +118,8 @@ fn end(data: &Data<'_>, run: &FunctionRun) -> Markup {
                 FunctionRunStatus::Completed => (data.figure("Result", "Result", &run.output_json)),
                 FunctionRunStatus::Failed | FunctionRunStatus::Canceled => {
                     h2 { "Error" }
-                    (data.error(&run.output_json, true))
+                    // A step that has failed already shows the stack trace.
+                    (data.error(&run.output_json, !run.steps.iter().any(|step| step.has_failed)))
                     p { a href="?download=Error" download { "Download the error as JSON" } }
                 }
             }

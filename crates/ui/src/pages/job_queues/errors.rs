@@ -28,7 +28,7 @@ impl ByError {
         let queue = Name::JobQueue(queue_name(view));
         let keys = expected_errors::read(view).await.ok()?.into_iter().filter_map(|it| it.key);
         let keys = keys.filter(|key| work_type::of_key(key) == Some(&queue));
-        let expected = keys.flat_map(|key| [text::fingerprint(&key.error), key.error]).collect();
+        let expected = keys.map(|key| key.error).collect();
         Some(Self { errors, expected })
     }
 

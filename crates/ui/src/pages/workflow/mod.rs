@@ -255,7 +255,6 @@ async fn timeline_section(
         view,
         target: &workflow.target,
         options,
-        condition: workflow.condition(),
         code_attempt: workflow
             .description
             .pending_workflow_task

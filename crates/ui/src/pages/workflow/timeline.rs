@@ -30,7 +30,6 @@ pub(crate) struct Timeline<'a> {
     pub(crate) view: &'a View,
     pub(crate) target: &'a Target,
     pub(crate) options: &'a Values,
-    pub(crate) condition: Condition,
     /// The attempt at which a worker runs the workflow's code, or should. 0 if there is nothing to run.
     pub(crate) code_attempt: i32,
     pub(crate) rows: &'a [Row<'a>],
