@@ -23,6 +23,7 @@ const SCHEDULERS_MAX: u32 = 20;
 
 /// How many further pages of failed jobs are read if expected errors take up the sample.
 const EXTRA_PAGES_MAX: usize = 9;
+const EXTRA_PAGE: u32 = 1000;
 
 /// How much is read of one queue.
 #[derive(Clone, Copy)]
@@ -112,13 +113,13 @@ impl Diagnosis<'_> {
         queue.expected = self.frontend.node.expected_errors.of(self.namespace.id, &work_type);
         let after = Some(now.before(FAILURES_COUNT_FOR).0 / 1_000_000);
         let limit = effort.errors.try_into().unwrap_or(u32::MAX);
-        let page = |cursor| Kind::Errors(ListErrors { after, limit, cursor });
-        queue.errors = read!(self, name, page(None) => Errors);
+        let page = |limit, cursor| Kind::Errors(ListErrors { after, limit, cursor });
+        queue.errors = read!(self, name, page(limit, None) => Errors);
         for _ in 0..EXTRA_PAGES_MAX {
             let is_crowded =
                 queue.has_expected_failures() && queue.unexpected_count() < limit.into();
             let Some(cursor) = queue.errors.cursor.take().filter(|_| is_crowded) else { break };
-            queue.add_older(read!(self, name, page(Some(cursor)) => Errors));
+            queue.add_older(read!(self, name, page(EXTRA_PAGE, Some(cursor)) => Errors));
         }
         Ok(())
     }
