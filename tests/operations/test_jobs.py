@@ -233,7 +233,7 @@ def test_a_script_adds_a_job_once_and_hears_what_is_wrong():
             ("q/add", b"{", 400, "invalid"),
             ("q/add", [], 400, "invalid"),
             ("q/add", {"priorty": 1}, 400, "invalid"),
-            ("q/add", {"id": "7"}, 400, "invalid"),
+            ("q/add", {"id": ""}, 400, "invalid"),
             ("q/add", {"data": "x" * 5_000_000}, 413, "too-large"),
             ("q/addMany", {"jobs": [{}, {"queue": "{other}"}]}, 400, "invalid"),
             ("q/add", {"then": {"workflowId": "w"}}, 400, "invalid"),

@@ -10,7 +10,7 @@ use engine::jobs::api::{Batch, Clients, Events, Operation, Outcome, operation, o
 use engine::jobs::request::OWN_SESSION;
 use engine::values::time::Timestamp;
 use engine::{Namespace, jobs};
-use node::peers::{BULK_LEVEL, ENDPOINTS_LEVEL, JOBS_LEVEL, RECURRING_LEVEL};
+use node::peers::{ANY_IDS_LEVEL, BULK_LEVEL, ENDPOINTS_LEVEL, JOBS_LEVEL, RECURRING_LEVEL};
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::JobsResponse;
 use rpc::error::{CallError, WireError};
@@ -127,6 +127,9 @@ async fn carry_out(
             frontend
                 .node
                 .check_level(RECURRING_LEVEL, "support for this operation, option or pattern")?;
+        }
+        if batch.operations.iter().any(jobs::needs_any_ids) {
+            frontend.node.check_level(ANY_IDS_LEVEL, "support for numeric or long job ids")?;
         }
         // An older node would ignore the guard.
         if batch.guard.is_some() {

@@ -39,8 +39,8 @@ use uuid::Uuid;
 
 use self::departures::Departures;
 pub use self::network::{
-    AUTH, BULK_LEVEL, COLD_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL,
-    RECURRING_LEVEL, SAFEGUARDS_LEVEL, SITES_LEVEL, STREAMS_LEVEL,
+    ANY_IDS_LEVEL, AUTH, BULK_LEVEL, COLD_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint,
+    JOBS_LEVEL, RECURRING_LEVEL, SAFEGUARDS_LEVEL, SITES_LEVEL, STREAMS_LEVEL,
 };
 pub use self::piggyback::Piggyback;
 use self::piggyback::PiggybackTransport;

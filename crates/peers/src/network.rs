@@ -63,6 +63,8 @@ pub const STREAMS_LEVEL: u32 = 7;
 pub const SAFEGUARDS_LEVEL: u32 = 8;
 /// The level of a node that also keeps the runs of recurring work, and obeys the options of schedules.
 pub const RECURRING_LEVEL: u32 = 9;
+/// The level of a node that also finds jobs whose chosen ids are numbers, or long.
+pub const ANY_IDS_LEVEL: u32 = 10;
 
 impl Contact {
     /// Whether the member can own shards, and has a lower level.
@@ -103,7 +105,7 @@ impl Endpoint {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: Some(wall_time().0),
             settings,
-            level: RECURRING_LEVEL,
+            level: ANY_IDS_LEVEL,
         }
         .encode_to_vec()
         .into()

@@ -101,7 +101,7 @@ def rules_of(options: Json) -> Json:
         priority=priority_of(options.get("priority")) or None,
         lifo=bool(options.get("lifo")) or None,
         attempts=whole(options.get("attempts"), COUNT_MAX) or None,
-        backoff=fields(delayMs=delay, exponential=is_exponential, jitter=backoff.get("jitter")) if delay else None,
+        backoff=fields(delayMs=delay, exponential=is_exponential, jitter=float(backoff.get("jitter") or 0) or None) if delay else None,
         keepCompleted=keep_of(options.get("removeOnComplete")),
         keepFailed=keep_of(options.get("removeOnFail")),
         group=None if group.get("id") is None else text(group["id"]),

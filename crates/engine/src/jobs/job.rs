@@ -88,7 +88,11 @@ impl OpenJob {
     pub(super) fn entry(&self) -> LineEntry {
         LineEntry {
             job: self.number,
-            id: if keys::number_in(&self.id).is_some() { String::new() } else { self.id.clone() },
+            id: if keys::has_id_row(&self.id, self.number) {
+                self.id.clone()
+            } else {
+                String::new()
+            },
             size: self.data.as_ref().map_or(0, |data| data.text.len() as u64),
             lock: self.lock.clone(),
             is_simple: self.is_simple(),
@@ -168,11 +172,12 @@ impl Transaction<'_> {
     }
 
     /// The job with this number may have another id, or may not exist.
-    fn number_of(&mut self, queue: Queue, id: &str) -> Decided<Option<u64>> {
-        match keys::number_in(id) {
-            Some(number) => Ok(Some(number)),
-            None => Ok(self.get::<JobNumber>(&self.keys(queue).id(id))?.map(|named| named.number)),
+    pub(super) fn number_of(&mut self, queue: Queue, id: &str) -> Decided<Option<u64>> {
+        let number = keys::number_in(id);
+        if number.is_some() && !self[queue].has_chosen_numbers {
+            return Ok(number);
         }
+        Ok(self.get::<JobNumber>(&self.keys(queue).id(id))?.map(|named| named.number).or(number))
     }
 
     pub(super) fn load(&mut self, queue: Queue, number: u64) -> Decided<Option<OpenJob>> {
@@ -345,7 +350,7 @@ impl Transaction<'_> {
 
     /// Makes a job active. Its row stays as it is.
     pub(super) fn put_in_active(&mut self, job: &mut OpenJob, lock: Lock) -> Decided<()> {
-        if keys::number_in(&job.id).is_none() {
+        if keys::has_id_row(&job.id, job.number) {
             // The worker's report names the id.
             let number = JobNumber { number: job.number }.encode_to_vec().into();
             self.rows.know(self.keys(job.queue).id(&job.id), Some(number));
@@ -400,7 +405,7 @@ impl Transaction<'_> {
 
     fn remove_row_and_id(&mut self, queue: Queue, number: u64, id: &str) {
         self.remove(self.keys(queue).job(number));
-        if keys::number_in(id).is_none() {
+        if keys::has_id_row(id, number) {
             self.remove(self.keys(queue).id(id));
         }
     }

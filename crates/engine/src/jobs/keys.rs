@@ -9,6 +9,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use prost::Message as _;
 use proto::steadfast::jobs::v1::{ChildState, JobState, Scheduler};
+use ring::digest::{SHA256, digest};
 
 use super::refusal::Refusal;
 pub(super) use crate::owned_rows::key::{
@@ -112,7 +113,7 @@ impl Keys {
 
     /// A `JobNumber`, for ids that callers have chosen.
     pub(super) fn id(self, id: &str) -> Bytes {
-        self.of(2).text(id).done()
+        with_id(self.of(2), id)
     }
 
     /// By number: the text of a line.
@@ -141,7 +142,7 @@ impl Keys {
 
     /// The `Holder` of a deduplication id.
     pub(super) fn holder(self, id: &str) -> Bytes {
-        self.of(5).text(id).done()
+        with_id(self.of(5), id)
     }
 
     /// By id: a `StoredGroup`.
@@ -250,7 +251,23 @@ pub fn is_queue_row(key: &[u8]) -> bool {
     key.first() == Some(&1)
 }
 
-/// The number of a job whose id is its number. Longer numbers are ids like any other: JavaScript cannot count so far, so BullMQ
+/// The bytes of a name or id that a key can contain. Keys may have 2,000 bytes.
+pub(super) const NAME_MAX: usize = 1000;
+
+/// A digest stands for an id that is too long. No text has the byte before it.
+fn with_id(key: Key, id: &str) -> Bytes {
+    match id.len() <= NAME_MAX {
+        true => key.text(id).done(),
+        false => key.bytes(&[0xFF]).bytes(digest(&SHA256, id.as_bytes()).as_ref()).done(),
+    }
+}
+
+/// Whether a job has a row at [`Keys::id`]. It needs none if its id is its number.
+pub(super) fn has_id_row(id: &str, number: u64) -> bool {
+    number_in(id) != Some(number)
+}
+
+/// The number of the job with this id, unless the id has a row. Longer numbers are ids like any other: JavaScript cannot count so far, so BullMQ
 /// lets callers choose them.
 pub(super) fn number_in(id: &str) -> Option<u64> {
     let is_plain = id.starts_with(|first| matches!(first, '1'..='9'));

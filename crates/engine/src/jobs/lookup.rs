@@ -34,8 +34,11 @@ pub fn places(ids: &[String], found: &[FoundRows]) -> Result<Vec<Place>, RowQuer
         for id in ids {
             let place =
                 |is_scheduler| Place { queue: queue.to_string(), id: id.clone(), is_scheduler };
-            let job = keys::number_in(id).map_or_else(|| keys.id(id), |number| keys.job(number));
-            possible.push((job, place(false)));
+            let number = keys::number_in(id);
+            possible.extend(number.map(|number| (keys.job(number), place(false))));
+            if number.is_none() || head.has_chosen_numbers {
+                possible.push((keys.id(id), place(false)));
+            }
             possible.extend((head.schedulers > 0).then(|| (keys.scheduler(id), place(true))));
         }
     }
@@ -45,5 +48,7 @@ pub fn places(ids: &[String], found: &[FoundRows]) -> Result<Vec<Place>, RowQuer
     let query = || RowQuery::of(possible.iter().map(|(key, _)| keys::just(key)).collect(), 1);
     let rows = found.get(1).ok_or_else(query)?;
     let existing = possible.into_iter().zip(rows).filter(|(_, rows)| !rows.is_empty());
-    Ok(existing.map(|((_, place), _)| place).collect())
+    let mut places = Vec::from_iter(existing.map(|((_, place), _)| place));
+    places.dedup();
+    Ok(places)
 }

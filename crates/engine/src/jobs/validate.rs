@@ -10,14 +10,15 @@ use proto::steadfast::jobs::v1::{
 use serde::de::IgnoredAny;
 
 use super::due_times::cron_of;
+use super::keys::{self, NAME_MAX};
 use super::operations::{REMOVAL, event_id};
 use super::refusal::Refusal;
-use super::{keys, set_of};
+use super::set_of;
 use crate::machine::job_queue;
 use crate::values::limits::Limits;
 
-/// Bytes of names, ids and tokens. They are parts of keys, which may have 2,000 bytes.
-const NAME_MAX: usize = 1000;
+/// Bytes of the id of a job, and of a deduplication id.
+const ID_MAX: usize = 64 << 10;
 const PRIORITY_MAX: u32 = 1 << 21;
 const ADDED_MAX: usize = 10_000;
 const QUEUES_MAX: usize = 100;
@@ -127,6 +128,21 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
     }
 }
 
+/// Whether an operation adds a job with an id that is a number, or too long for a key. An older node could not find that job.
+pub fn needs_any_ids(operation: &Operation) -> bool {
+    let jobs = match &operation.kind {
+        Some(Kind::Add(job)) => std::slice::from_ref::<NewJob>(job),
+        Some(Kind::AddMany(many)) => &many.jobs,
+        Some(Kind::StageFlow(stage)) => &stage.jobs,
+        _ => return false,
+    };
+    jobs.iter().any(|job| {
+        keys::number_in(job.id()).is_some()
+            || job.id().len() > NAME_MAX
+            || job.deduplication.as_ref().is_some_and(|it| it.id.len() > NAME_MAX)
+    })
+}
+
 struct Check<'c> {
     set: &'c str,
     json_max: usize,
@@ -164,11 +180,8 @@ impl Check<'_> {
         })?;
         self.json("the options", &job.options)?;
         job.then.as_deref().map_or(Ok(()), then)?;
-        optional_name("id", &job.id).and(optional_name("group", &job.group))?;
-        holds(
-            job.id.as_deref().and_then(keys::number_in).is_none(),
-            "`id` must not be a number, because the queue gives those out",
-        )?;
+        job.id.iter().try_for_each(|chosen| id("id", chosen))?;
+        optional_name("group", &job.group)?;
         priority(job.priority)
             .and(millis("delayMs", job.delay_ms))
             .and(time("addedAt", job.added_at))?;
@@ -177,8 +190,7 @@ impl Check<'_> {
             "`jitter` must be from 0 to 1",
         )?;
         if let Some(deduplication) = &job.deduplication {
-            name("deduplication.id", &deduplication.id)
-                .and(millis("ttlMs", deduplication.ttl_ms))?;
+            id("deduplication.id", &deduplication.id).and(millis("ttlMs", deduplication.ttl_ms))?;
             let changes_jobs = deduplication.replace || deduplication.keep_last_if_active;
             holds(
                 job.parent.is_none() || !changes_jobs,
@@ -193,7 +205,7 @@ impl Check<'_> {
         job.history.as_deref().map_or(Ok(()), |past| self.history(past))?;
         job.queue.iter().try_for_each(|queue| self.queue(queue))?;
         job.parent.iter().try_for_each(|parent| match self.any_parent {
-            true => name("queue", &parent.queue).and(name("parent.id", &parent.id)),
+            true => name("queue", &parent.queue).and(id("parent.id", &parent.id)),
             false => self.queue(&parent.queue),
         })
     }
@@ -310,10 +322,18 @@ fn at_most(what: &str, count: usize, max: usize) -> Checked {
 }
 
 fn name(field: &str, name: &str) -> Checked {
-    if (1..=NAME_MAX).contains(&name.len()) {
+    length(field, name, NAME_MAX)
+}
+
+fn id(field: &str, id: &str) -> Checked {
+    length(field, id, ID_MAX)
+}
+
+fn length(field: &str, text: &str, max: usize) -> Checked {
+    if (1..=max).contains(&text.len()) {
         Ok(())
     } else {
-        Err(Refusal::invalid(format!("`{field}` must have 1 to {NAME_MAX} bytes")))
+        Err(Refusal::invalid(format!("`{field}` must have 1 to {max} bytes")))
     }
 }
 

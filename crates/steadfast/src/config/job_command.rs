@@ -128,7 +128,7 @@ pub(crate) struct AddJob {
     #[command(flatten)]
     pub data: Data,
 
-    /// The job's id, which must not be a number. If a job has it, nothing is added.
+    /// The job's id. If a job has it, nothing is added.
     #[arg(long, value_parser = parse_text)]
     pub id: Option<String>,
 

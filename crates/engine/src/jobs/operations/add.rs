@@ -20,6 +20,9 @@ pub(super) enum Added {
     Deduplicated(String),
 }
 
+/// How many numbers a queue skips at once, if callers have chosen them as ids.
+const STEP_MAX: u64 = 1 << 20;
+
 impl Transaction<'_> {
     pub(super) fn add_one(&mut self, job: &NewJob) -> Decided<String> {
         Ok(self.add_many(std::slice::from_ref(job))?.pop().unwrap_or_default())
@@ -72,7 +75,8 @@ impl Transaction<'_> {
 
     pub(super) fn add(&mut self, queue: &str, new: &NewJob) -> Decided<Added> {
         let queue = self.queue_or_new(queue)?;
-        let number = self.next_number(queue);
+        let number =
+            if new.id.is_some() { self.next_number(queue) } else { self.free_number(queue)? };
         let id = new.id.clone().unwrap_or_else(|| number.to_string());
         if self.batch.requester.is_some() {
             self.make_room(queue, &id)?;
@@ -127,6 +131,19 @@ impl Transaction<'_> {
         self[queue].last_job
     }
 
+    /// The next number that no caller has chosen as an id. The steps grow, so that a long series of such ids takes few reads.
+    fn free_number(&mut self, queue: Queue) -> Decided<u64> {
+        let (mut number, mut step) = (self.next_number(queue), 1);
+        while self[queue].has_chosen_numbers
+            && self.number_of(queue, &number.to_string())?.is_some_and(|holder| holder != number)
+        {
+            number += step;
+            step = STEP_MAX.min(2 * step);
+        }
+        self[queue].last_job = number;
+        Ok(number)
+    }
+
     pub(super) fn new_job(
         &self,
         queue: Queue,
@@ -161,7 +178,8 @@ impl Transaction<'_> {
     /// Puts a job that [`Self::new_job`] has made into its first line.
     pub(super) fn insert(&mut self, mut job: OpenJob, new: &NewJob) -> Decided<()> {
         let (queue, added_at, delay_ms) = (job.queue, job.added_at, job.delay_ms);
-        if keys::number_in(&job.id).is_none() {
+        if keys::has_id_row(&job.id, job.number) {
+            self[queue].has_chosen_numbers |= keys::number_in(&job.id).is_some();
             self.put(self.keys(queue).id(&job.id), &JobNumber { number: job.number });
         }
         if let Some(parent) = &new.parent {

@@ -204,11 +204,10 @@ impl<'r> Reader<'r> {
 
     /// The number of each id. 0, which no job has, for one that is unknown.
     fn numbers(&mut self, keys: Keys, ids: &[String]) -> Read<Vec<u64>> {
-        let chosen = ids.iter().filter(|id| keys::number_in(id).is_none());
-        let named = self.values(chosen.map(|id| keys.id(id)))?;
-        let number = |id: &String| match (keys::number_in(id), named.get(&keys.id(id))) {
-            (None, Some(&value)) => Ok(decode::<JobNumber>(value.clone())?.number),
-            (number, _) => Ok(number.unwrap_or(0)),
+        let named = self.values(ids.iter().map(|id| keys.id(id)))?;
+        let number = |id: &String| match named.get(&keys.id(id)) {
+            Some(&value) => Ok(decode::<JobNumber>(value.clone())?.number),
+            None => Ok(keys::number_in(id).unwrap_or(0)),
         };
         ids.iter().map(number).collect()
     }

@@ -25,7 +25,11 @@ impl Work {
     }
 
     fn id(&mut self) -> String {
-        format!("j{}", self.below(12))
+        match self.below(12) {
+            number @ 1..=3 => (5 * number).to_string(),
+            4 => "j".repeat(1001),
+            number => format!("j{number}"),
+        }
     }
 
     fn queue(&mut self) -> &'static str {

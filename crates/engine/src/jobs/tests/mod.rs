@@ -4,6 +4,7 @@ mod cache;
 mod expiry;
 mod flows;
 mod idle;
+mod ids;
 mod messages;
 mod rules;
 mod scheduled;
