@@ -60,7 +60,7 @@ def test_events_may_be_compressed_up_to_the_limit_of_a_request(shop):
     for body, encoding, status in [
         (gzip.compress(b'{"name": "a"}'), "gzip", 200),
         (gzip.compress(b'{"name": "a"}')[:-9], "gzip", 400),
-        (gzip.compress(b" " * (5 << 20)), "gzip", 413),
+        (gzip.compress(b" " * (17 << 20)), "gzip", 413),
         (b"\x0b", "br", 415),
     ]:
         assert shop.request("POST", "/e/any", body, {"content-encoding": encoding}).status == status

@@ -155,6 +155,7 @@ where
         let text = "This port needs a client certificate (mutual TLS).\n";
         return closing((StatusCode::FORBIDDEN, text));
     }
+    let body_max = functions::body_max(head.uri.path(), body_max);
     // The route unpacks such a body.
     let is_packed = head.headers.contains_key(header::CONTENT_ENCODING);
     let size = if is_packed { body_max } else { size_max(&body, body_max) };

@@ -251,7 +251,7 @@ impl Method {
         Self { requests: Requests::Small, ..self.waits() }
     }
 
-    /// For requests with jobs, which may be as large as reports.
+    /// For requests with jobs or events, which may be as large as reports.
     pub(crate) fn large(self) -> Self {
         Self { requests: Requests::Large, ..self }
     }

@@ -144,7 +144,7 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(change_recurring_work::handle,                    Namespace,  changed_work,        Write),
 
         // Events and functions
-        rpc(events::send,                                     Namespace,  nothing,             Write).starts(),
+        rpc(events::send,                                     Namespace,  nothing,             Write).starts().large(),
         rpc(events::list,                                     Namespace,  nothing,             Read),
         rpc(events::describe,                                 Namespace,  nothing,             Read),
         rpc(event_rules::set,                                 Namespace,  nothing,             Write).runs_to_end(),

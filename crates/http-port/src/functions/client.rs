@@ -256,14 +256,18 @@ impl<S: Send + Sync> FromRequest<S> for Body {
     type Rejection = Refusal;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Refusal> {
+        let size_max = super::body_max(request.uri().path(), rpc::frames::RECEIVE_MAX);
         let refusal = |error: axum::extract::rejection::BytesRejection| Refusal {
             status: error.status(),
-            message: error.body_text(),
+            message: match error.status() {
+                StatusCode::PAYLOAD_TOO_LARGE => format!("a request may have {size_max} bytes"),
+                _ => error.body_text(),
+            },
         };
         let encoding = request.headers().get(header::CONTENT_ENCODING).cloned();
         let headers = HeaderMap::from_iter(encoding.map(|it| (header::CONTENT_ENCODING, it)));
         let body = Bytes::from_request(request, state).await.map_err(refusal)?;
-        crate::body::decoded(&headers, body).await.map(Self).map_err(|error| {
+        crate::body::decoded_within(&headers, body, size_max).await.map(Self).map_err(|error| {
             let status = match error {
                 UnpackError::Unknown(_) => StatusCode::UNSUPPORTED_MEDIA_TYPE,
                 UnpackError::Damaged(_) => StatusCode::BAD_REQUEST,

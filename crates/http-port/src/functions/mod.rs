@@ -23,6 +23,7 @@ use std::sync::Arc;
 use api::Frontend;
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
+use axum::handler::Handler as _;
 use axum::http::request::Parts;
 use axum::middleware::map_response;
 use axum::routing::{any, delete, get, post};
@@ -31,11 +32,19 @@ use rpc::frames;
 pub(super) use self::browsers::is_for_all_pages;
 pub(super) use self::client::has_key;
 
+/// The most bytes of events in one request. They are stored in one commit.
+const SEND_MAX: usize = frames::REPORT_RECEIVE_MAX;
+
+/// The limit for the body of a request to this path, in bytes. Paths that take no events have the `usual` one.
+pub(crate) fn body_max(path: &str, usual: usize) -> usize {
+    if path.starts_with("/e/") { SEND_MAX } else { usual }
+}
+
 pub(crate) fn router(frontend: Arc<Frontend>) -> Router {
     Router::new()
         .route(
             "/e/{key}",
-            post(of_sdk::send)
+            post(of_sdk::send.layer(DefaultBodyLimit::max(SEND_MAX)))
                 .options(browsers::preflight)
                 .layer(map_response(browsers::allow_origin)),
         )

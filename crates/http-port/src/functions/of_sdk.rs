@@ -8,7 +8,6 @@ use engine::events::functions::json::quoted;
 use node::outbound::functions::Registration;
 use proto::steadfast::api::v1 as own;
 use rpc::error::WireError;
-use rpc::frames;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
@@ -18,12 +17,6 @@ use super::client::{Answer, Body, Client, Refusal, json, json_text, text};
 use super::rest::fields;
 
 pub(super) async fn send(client: Client, headers: HeaderMap, body: Body) -> Answer {
-    if body.0.len() > frames::RECEIVE_MAX {
-        return Err(Refusal {
-            status: StatusCode::PAYLOAD_TOO_LARGE,
-            message: format!("a request may have {} bytes", frames::RECEIVE_MAX),
-        });
-    }
     let depth = text(&headers, "tracestate")
         .split(',')
         .find_map(|entry| entry.trim().strip_prefix("steadfast=")?.parse().ok());

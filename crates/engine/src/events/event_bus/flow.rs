@@ -13,9 +13,11 @@ use super::keys;
 use super::keys::Table;
 use super::transaction::{Decided, Transaction, later};
 use crate::events::functions::config::{Batch, Debounce, Rate};
-use crate::events::functions::event::SIZE_MAX;
 use crate::events::functions::{Event, Expression, Function};
 use crate::values::formats::event_bus::{Held, PendingRun, Window};
+
+/// A batch starts before its events have more bytes than this.
+const BATCH_SIZE_MAX: usize = 10 << 20;
 
 /// How the names of windows begin. They are part of stored keys.
 const IDEMPOTENCY: &str = "idempotency";
@@ -142,7 +144,7 @@ impl Transaction<'_> {
         };
         let mut held = self.get(&row)?.unwrap_or_else(|| new.clone());
         // A batch may be as large as one event.
-        if held.count > 0 && held.size as usize + event.json.len() > SIZE_MAX {
+        if held.count > 0 && held.size as usize + event.json.len() > BATCH_SIZE_MAX {
             self.release_held(&row)?;
             held = new;
         }

@@ -12,7 +12,7 @@ use super::keys;
 use super::keys::Table;
 use super::transaction::{Decided, Transaction, later};
 use crate::events::functions::Event;
-use crate::events::functions::event::Written;
+use crate::events::functions::event::{Written, short_id};
 use crate::events::functions::json::wrapped;
 use crate::values::formats::event_bus::{EventId, Lineage};
 use crate::values::formats::functions::{KeptStep, Start};
@@ -135,7 +135,7 @@ fn events_of(run: &FunctionRun) -> Vec<Event> {
     let events = run.event_ids.iter().cloned().zip(events).map(|(id, json)| {
         let Written { name, id: shown_id, .. } =
             serde_json::from_str(json.get()).unwrap_or_default();
-        let own_id = shown_id.filter(|shown| *shown != id).unwrap_or_default();
+        let own_id = shown_id.filter(|shown| *shown != id).map(short_id).unwrap_or_default();
         Event { id, name, own_id, json: json.get().to_owned().into(), ..Event::default() }
     });
     events.collect()

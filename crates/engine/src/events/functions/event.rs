@@ -23,6 +23,8 @@ use crate::values::time::Timestamp;
 pub const SIZE_MAX: usize = 3 << 20;
 const COUNT_MAX: usize = 5000;
 pub(crate) const NAME_MAX: usize = 512;
+/// How many characters of a longer id are shown.
+const ID_CHARS_KEPT: usize = 100;
 
 /// Only the server sends events whose names begin with this.
 pub const INTERNAL: &str = "inngest/";
@@ -45,10 +47,6 @@ pub(crate) enum EventError {
     Json(serde_json::Error),
     #[error("it needs a name of at most {NAME_MAX} bytes")]
     Name,
-    #[error("only the server sends events whose names begin with {INTERNAL}")]
-    Internal,
-    #[error("its id has more than {NAME_MAX} bytes")]
-    IdTooLong,
     #[error("its ts {millis} is after the year 2100; it must be in milliseconds since 1970")]
     TooLate { millis: i64 },
     #[error("its data must be an object")]
@@ -119,7 +117,10 @@ pub fn read(
         let event = if !function_id.is_empty() {
             written.into_invocation(function_id, id, now)
         } else if written.name.starts_with(INTERNAL) {
-            Err(EventError::Internal)
+            // These are Inngest's words. The name says which event is meant.
+            let name = text::cut(&written.name, NAME_MAX);
+            let why = format!("event name is reserved for internal use: {name}");
+            return Err(Rejection::InvalidArgument(why));
         } else {
             written.into_event(id, now)
         };
@@ -150,9 +151,6 @@ impl Written<'_> {
             return Err(EventError::Name);
         }
         let own_id = self.id.unwrap_or_default();
-        if own_id.len() > NAME_MAX {
-            return Err(EventError::IdTooLong);
-        }
         let data = self.data.map_or("{}", RawValue::get);
         if !data.starts_with('{') {
             return Err(EventError::NoObject);
@@ -189,7 +187,7 @@ impl Written<'_> {
             id,
             name: self.name,
             json: json.into(),
-            own_id,
+            own_id: short_id(own_id),
             unknown_fields,
             dropped_fields,
             not_before: millis.map_or(0, |millis| Timestamp::from_millis(millis).0),
@@ -197,6 +195,14 @@ impl Written<'_> {
             ..Event::default()
         })
     }
+}
+
+/// A sender's id as keys and lists have it: a long one becomes its beginning and its digest. The event's JSON has all of it.
+pub(crate) fn short_id(id: String) -> String {
+    if id.len() <= NAME_MAX {
+        return id;
+    }
+    text::cut(&id, ID_CHARS_KEPT) + &STANDARD.encode(digest(&SHA256, id.as_bytes()))
 }
 
 /// An event within eight lists. The parser refuses more than 128 levels, and a call or the event of a failure adds some.
