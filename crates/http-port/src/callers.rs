@@ -4,7 +4,7 @@
 //! its user visits: directly, with the page's `Origin`, or with the page's name as `Host`, after the page has changed that
 //! name to the server's address ("DNS rebinding").
 
-use axum::http::header::{HOST, ORIGIN};
+use axum::http::header::{HOST, ORIGIN, USER_AGENT};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 use base::hosts::is_loopback;
@@ -42,8 +42,11 @@ impl Callers {
         // Clients without a `Host` are not browsers.
         let named = headers.contains_key(HOST) || self.loopback;
         let mut hosts = headers.get_all(HOST).iter();
-        let is_served =
-            (named || self.allowed.is_none()) && hosts.all(|host| self.serves(text(host)));
+        // Inngest's test tools call this machine so. Pages use the same address to get around their browser's rules for local ones.
+        let is_of_tool =
+            |host: &str| self.loopback && is_unspecified(host) && is_no_browser(headers);
+        let is_served = (named || self.allowed.is_none())
+            && hosts.all(|host| self.serves(text(host)) || is_of_tool(text(host)));
         (!is_served).then_some(HOST_REFUSED)
     }
 
@@ -103,6 +106,16 @@ impl Callers {
 
 fn text(value: &HeaderValue) -> &str {
     value.to_str().unwrap_or_default()
+}
+
+fn is_unspecified(host: &str) -> bool {
+    host.parse::<Authority>().is_ok_and(|it| it.host() == "0.0.0.0")
+}
+
+/// A page can only change its browser's name in a request that has an `Origin`.
+fn is_no_browser(headers: &HeaderMap) -> bool {
+    let agent = headers.get(USER_AGENT).and_then(|agent| agent.to_str().ok());
+    !headers.contains_key(ORIGIN) && agent.is_some_and(|agent| !agent.starts_with("Mozilla/"))
 }
 
 /// Whether two hosts have the same name, whatever their ports, or both mean this machine.
