@@ -11,6 +11,7 @@ from contextlib import asynccontextmanager
 from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
+from urllib.parse import parse_qs, urlsplit
 
 import http_api
 from ledger import Results, check, text_of
@@ -58,7 +59,7 @@ class App(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         call = json.loads(self.rfile.read(int(self.headers["content-length"])))
-        shape, data, steps = call["ctx"]["fn_id"], call["event"]["data"], call["steps"]
+        shape, data, steps = parse_qs(urlsplit(self.path).query)["fnId"][0], call["event"]["data"], call["steps"]
         if shape == "invoked":
             self._answer(200, "done")
         elif "first" not in steps and (step := first_step(shape, call["ctx"]["attempt"])):
@@ -79,8 +80,8 @@ class App(BaseHTTPRequestHandler):
 
 
 def registration(url: str) -> dict[str, Any]:
-    steps = {"step": {"id": "step", "runtime": {"type": "http", "url": url}}}
-    functions = [{"id": name, "triggers": [{"event": f"soak/{name}"}], "steps": steps, **more} for name, more in OPTIONS.items()]
+    steps = {name: {"step": {"id": "step", "runtime": {"type": "http", "url": f"{url}?fnId={name}"}}} for name in OPTIONS}
+    functions = [{"id": name, "triggers": [{"event": f"soak/{name}"}], "steps": steps[name], **more} for name, more in OPTIONS.items()]
     return {"appName": "soak", "url": url, "sdk": "js:v4", "functions": functions}
 
 

@@ -19,12 +19,13 @@ PATIENCE = 60
 
 
 class App:
-    """`sdk` is `inngest`, `inngest3` or `python`. Without `keys`, it is in development mode."""
+    """`sdk` is `inngest`, `inngest3`, `python`, or the path of a program. Without `keys`, it is in development mode."""
 
     def __init__(self, folder, http_address, sdk, connects=False, keys=None):
         self.port, self.path = "connect" if connects else free_port(), folder / f"app-{free_port()}.log"
         self.address, self.url = f"127.0.0.1:{self.port}", f"http://127.0.0.1:{self.port}/api/inngest"
         program = [sys.executable, HERE / "app.py"] if sdk == "python" else ["node", HERE / "app.js", sdk]
+        program = [sdk] if isinstance(sdk, Path) else program
         self.command = [*program, str(self.port), self.path]
         self.variables = {**os.environ, "INNGEST_BASE_URL": f"http://{http_address}", "INNGEST_DEV": "0" if keys else "1", **(keys or {})}
         self.path.touch()

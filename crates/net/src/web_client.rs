@@ -92,12 +92,13 @@ struct Settings {
     is_http2: bool,
     /// Users choose the addresses.
     is_for_apps: bool,
-    reuses_connections: bool,
+    /// Users choose the whole request.
+    is_for_steps: bool,
 }
 
 impl Settings {
     fn new(buffer_max: usize) -> Self {
-        Self { buffer_max, is_http2: false, is_for_apps: false, reuses_connections: true }
+        Self { buffer_max, is_http2: false, is_for_apps: false, is_for_steps: false }
     }
 
     fn for_apps() -> Self {
@@ -150,7 +151,7 @@ impl WebClient {
     /// As [`Self::for_apps`], with a new connection for each request. A step chooses its method and its body. If the other server takes a part of
     /// that body for a further request, the next user of the connection gets a wrong answer, and may reveal its secrets.
     pub fn for_steps() -> Self {
-        Self::with(Settings { reuses_connections: false, ..Settings::for_apps() })
+        Self::with(Settings { is_for_steps: true, ..Settings::for_apps() })
     }
 
     fn with(settings: Settings) -> Self {
@@ -327,8 +328,10 @@ fn builder(settings: Settings) -> legacy::Builder {
     if settings.is_for_apps {
         builder.pool_timer(TokioTimer::new()).pool_idle_timeout(APP_IDLE_MAX);
     }
-    if !settings.reuses_connections {
+    if settings.is_for_steps {
         builder.pool_max_idle_per_host(0);
+        // Inngest writes `X-Api-Key`, and some servers mind the case.
+        builder.http1_title_case_headers(true);
     }
     builder
 }

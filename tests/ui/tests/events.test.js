@@ -14,10 +14,10 @@ const BASE = `/namespaces/${s.namespace}`;
 
 // It answers as an SDK does. `points` fails, and `gift` runs a step and then waits for an event.
 const app = createServer(async (request, response) => {
-  const { ctx, steps } = JSON.parse(Buffer.concat(await request.toArray()));
+  const { steps } = JSON.parse(Buffer.concat(await request.toArray()));
   const wait = { id: 'w', op: 'WaitForEvent', name: 'shop/parcel.scanned', displayName: 'parcel', opts: { timeout: '1d' } };
   const [status, body] =
-    ctx.fn_id === 'shop-points'
+    request.url.includes('fnId=shop-points')
       ? [400, { name: 'Error', message: '404 <b>no such account</b>' }]
       : [206, [steps.a ? wait : { id: 'a', op: 'StepRun', displayName: 'wrap', data: { paper: 'red' } }]];
   response.writeHead(status, { 'x-inngest-sdk': 'js', 'x-inngest-no-retry': String(status === 400) }).end(JSON.stringify(body));
@@ -26,7 +26,7 @@ await once(app, 'listening');
 after(() => (app.close(), app.closeAllConnections(), s.close()));
 
 const url = `http://127.0.0.1:${app.address().port}/`;
-const define = (id, options) => ({ id, triggers: [{ event: 'shop/order.paid' }], steps: { step: { runtime: { url } } }, ...options });
+const define = (id, options) => ({ id, triggers: [{ event: 'shop/order.paid' }], steps: { step: { runtime: { url: `${url}?fnId=${id}` } } }, ...options });
 const functions = [
   define('shop-points'),
   define('shop-gift', { concurrency: [{ limit: 1, key: 'event.data.customer' }] }),

@@ -17,8 +17,8 @@ const click = (page, role, name) => page.getByRole(role, { name }).first().click
 const ran = [];
 let declined = 1008;
 const error = (message) => ({ name: 'Error', message, stack: `Error: ${message}\n    at charge (/app/pay.js:7:11)`, cause: { message: 'connection reset' } });
-function react({ ctx, steps, event }) {
-  if (ctx.fn_id === 'shop-sync') return [206, [{ id: 'p', op: 'StepError', displayName: 'push', error: error('CRM answered 401') }]];
+function react({ steps, event }) {
+  if (event.name === 'sync') return [206, [{ id: 'p', op: 'StepError', displayName: 'push', error: error('CRM answered 401') }]];
   if (steps.c?.error) return [400, steps.c.error];
   if (steps.c) return [200, 'charged'];
   if (!steps.s) {

@@ -157,6 +157,8 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run --three-nodes --reference python tests/reference/differential/differential.py --seeds 1-12"),
     suite("go-java/go", Nightly, Test, &[GO, POSTGRES],
         "tests/run --server tests/sdk/go/run -v && tests/run --three-nodes tests/sdk/go/run -v"),
+    suite("go-java/functions", Nightly, Test, &[GO, POSTGRES],
+        "tests/run pytest tests/functions -m nightly && tests/run pytest tests/functions --three-nodes -m nightly"),
     suite("go-java/java", Nightly, Test, &[JAVA, POSTGRES, OPENSSL],
         "tests/run --server tests/sdk/java/run && tests/run --three-nodes tests/sdk/java/run"),
     suite("go-java/samples", Nightly, Test, &[GO, JAVA, POSTGRES],

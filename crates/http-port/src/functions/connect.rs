@@ -11,6 +11,7 @@ use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
+use engine::events::functions::id_of_bits;
 use node::outbound::functions::connect::wire::{Frame, Kind};
 use node::outbound::functions::connect::{self, EXTEND_EVERY, Progress, Ready, wire};
 use prost::Message as _;
@@ -55,7 +56,7 @@ pub(super) async fn start(client: Client, request: Request) -> Answer {
         .into_iter()
         .find(|host| !host.is_empty());
     protobuf(&wire::StartResponse {
-        connection_id: Uuid::new_v4().to_string(),
+        connection_id: id_of_bits(Uuid::now_v7()),
         gateway_endpoint: format!(
             "{}://{}/v0/connect",
             if is_secure { "wss" } else { "ws" },

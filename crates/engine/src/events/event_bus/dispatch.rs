@@ -82,7 +82,11 @@ impl Transaction<'_> {
         let context = self.context;
         let Some(function) = context.catalog.function(&event.function_id) else {
             let why = "no app has registered this function";
-            return self.drop_event(&event.function_id, event, OutcomeKind::Failed, why);
+            self.note_function(&event.function_id, event, OutcomeKind::Failed, "", why);
+            // Inngest's words, because Go's SDK gives the function nothing else to tell the cause by.
+            let message = format!("could not find function with ID: {}", event.function_id);
+            self.fail_parent(event.parent.as_ref(), &message);
+            return self.note_dropped(event, why);
         };
         self.trigger(function, event, parsed)
     }

@@ -214,9 +214,12 @@ impl Transaction<'_> {
         parent: Option<&StepOfRun>,
         why: &str,
     ) {
+        self.fail_parent(parent, &format!("{function_id} was not started: {why}"));
+    }
+
+    pub(super) fn fail_parent(&mut self, parent: Option<&StepOfRun>, message: &str) {
         if let Some(parent) = parent {
-            let error =
-                json::error("InvokeError", &format!("{function_id} was not started: {why}"));
+            let error = json::error("InvokeError", message);
             let result = wrapped("error", error.as_bytes()).into();
             self.tell(
                 &parent.run_id,

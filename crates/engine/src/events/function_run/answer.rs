@@ -22,6 +22,8 @@ pub const RESULT_MAX: usize = 4 << 20;
 const OPERATIONS_MAX: usize = 20_000;
 /// The SHA-1 of "complete". The SDK gives this id to the end of the function, if other operations go with it.
 const END_ID: &str = "0737c22d3bfae812339732d14d8c7dbd6dc4e09c";
+/// With Connect and in a stream, Go's SDK reports an error as a text that begins like this. It may be that of a step.
+const GO_ERROR: &str = "error calling function: ";
 
 #[derive(Clone, Debug)]
 pub struct Answer {
@@ -49,6 +51,8 @@ pub struct Failure {
     pub(super) error: Bytes,
     /// Whether a retry is of no use.
     pub(super) is_final: bool,
+    /// Whether the SDK has reported it for the whole function, and not for a step.
+    pub(super) is_of_function: bool,
     pub(super) retry_after: Option<When>,
     /// The name and the id of the step that has failed, if they are known.
     pub(super) step: String,
@@ -125,8 +129,13 @@ impl Response {
             200 if is_json() => Outcome::Returned(Bytes::copy_from_slice(text.as_bytes())),
             400.. if text.starts_with('{') && is_json() => Outcome::Failed(Failure {
                 error: Bytes::copy_from_slice(text.as_bytes()),
+                is_of_function: true,
                 ..failure
             }),
+            400.. if text.starts_with(GO_ERROR) => {
+                let error = json::error("Error", &text[GO_ERROR.len()..]).into();
+                Outcome::Failed(Failure { error, ..failure })
+            }
             status => {
                 let message = format!("the app has answered {status}: {}", cut(text, 500));
                 Outcome::Failed(Failure { error: Failure::of_server(&message).error, ..failure })
@@ -407,7 +416,7 @@ fn kind_of(
             let options = options?;
             OperationKind::WaitForEvent {
                 timeout: timeout(&options)?,
-                event: name(options.event)?,
+                event: name(options.event.filter(|event| !event.is_empty()))?,
                 condition: options.r#if.unwrap_or_default(),
             }
         }

@@ -8,6 +8,7 @@ use uuid::Uuid;
 
 use super::answer::{Answer, Failure, Operation, Outcome};
 use super::listed::ERROR_CHARS_MAX;
+use super::sdk::Sdk;
 use super::state::{CallPhase, ChangeKind, DISCOVERY, Running, Step};
 use super::{attempts, close, request, steps, timeouts};
 use crate::events::functions::json::{error_text, wrapped};
@@ -156,6 +157,7 @@ pub(super) fn claim(
     step: &mut Step<'_>,
     step_id: &str,
     token: Uuid,
+    sdk: Sdk,
 ) -> Result<Option<FunctionCall>, Rejection> {
     let state = &*step.state;
     let is_late = state.timeout().is_some_and(|at| at <= step.time());
@@ -185,7 +187,7 @@ pub(super) fn claim(
         acquire(step, call, true);
         return Ok(None);
     }
-    let made = request::make(state, call, token, step.time());
+    let made = request::make(state, call, token, sdk, step.time());
     // Otherwise the first answer records the start, and the call need not wait for a commit.
     if state.stored.started == 0
         && state.start().start_timeout.max(state.start().finish_timeout) > 0
@@ -368,6 +370,10 @@ fn fail(step: &mut Step<'_>, call: Call, began: Timestamp, failure: Failure) {
     }
     if has_step && (is_last || has_ended) {
         steps::end_by_call(step, &call, wrapped("error", &failure.error).into(), true);
+        // The function may never ask for this step again, and would then complete without its work.
+        if failure.is_of_function && !has_ended {
+            return close::close(step, FunctionRunStatus::Failed, failure.error);
+        }
         end(step, &call);
         return steps::go_on_after(step, &[call.step_id]);
     }

@@ -5,6 +5,7 @@ use uuid::Uuid;
 
 use super::annotations::Annotations;
 use super::answer::{Answer, Operation};
+use super::sdk::Sdk;
 use super::state::{ChangeKind, State, Step};
 use super::{annotations, calls, close, lateness, listed, steps, stream};
 use crate::events::functions::{Expression, Variables, Work};
@@ -16,7 +17,7 @@ use crate::values::rejection::Rejection;
 #[derive(Clone, Debug)]
 pub enum Input {
     /// The server begins the call for this step. It chooses a random token, and may repeat the input with the same one.
-    Claim(String, Uuid),
+    Claim(String, Uuid, Sdk),
     /// The call for this step waits, because the server cannot reach the app. With the reason.
     Unreachable(String, String),
     /// The call with this token has ended.
@@ -57,8 +58,8 @@ impl Machine for State {
     fn take(step: &mut Step<'_>, input: Input) -> Result<Reply, Rejection> {
         let (mut reply, trouble) = (Reply::Done, step.state.trouble());
         match input {
-            Input::Claim(id, token) => {
-                if let Some(call) = calls::claim(step, &id, token)? {
+            Input::Claim(id, token, sdk) => {
+                if let Some(call) = calls::claim(step, &id, token, sdk)? {
                     reply = Reply::FunctionCall(Box::new(call));
                 }
             }

@@ -3,7 +3,7 @@
 //!
 //! - [`state`]: the fold. [`execution_state`]: what the shard asks. [`describe`]: what people see.
 //! - [`input`]: the inputs, and what follows each of them. [`calls`]: when the app is called, and again.
-//! - [`request`]: the body of a call. [`answer`]: what the app says. [`steps`]: what its operations do.
+//! - [`request`]: the body of a call. [`answer`]: what the app says. [`steps`]: what its operations do. [`sdk`]: how SDKs differ.
 //! - [`attempts`]: those that have failed. [`listed`]: what lists show, and whether it is stuck.
 //! - [`mod@start`], [`close`]: the two ends of a run. [`timeouts`]: when it takes too long. [`stub`]: what stays of a cold one.
 //! - [`defer`]: functions that start after it. [`annotations`]: its metadata and spans. [`prices`]: what its models cost.
@@ -24,6 +24,7 @@ pub mod listed;
 mod prices;
 mod replies;
 mod request;
+mod sdk;
 mod start;
 mod state;
 mod steps;
@@ -33,6 +34,7 @@ mod timeouts;
 
 pub use self::calls::CALL_TIME_MAX;
 pub use self::input::Input;
+pub use self::sdk::Sdk;
 pub(crate) use self::start::{start, start_endpoint};
 pub use self::state::State;
 pub(crate) use self::state::{CallPhase, DISCOVERY};

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use ring::digest::{SHA256, digest};
 use uuid::Uuid;
 
+use super::sdk::Sdk;
 use super::state::{DISCOVERY, State};
 use crate::events::functions::json::{list, quoted};
 use crate::machine::{AppCall, FunctionCall};
@@ -29,13 +31,13 @@ pub(super) fn events_json(state: &State) -> Vec<u8> {
 }
 
 /// The results of all steps that have ended, by id.
-fn steps_json(state: &State) -> Vec<u8> {
+fn steps_json(state: &State, sdk: Sdk) -> Vec<u8> {
     let mut json = vec![b'{'];
     for (index, ended) in ended(state).enumerate() {
         json.extend((index > 0).then_some(b','));
         json.extend_from_slice(quoted(&ended.id).as_bytes());
         json.push(b':');
-        json.extend_from_slice(&ended.result);
+        json.extend_from_slice(&sdk.result_of(ended));
     }
     json.push(b'}');
     json
@@ -54,7 +56,20 @@ fn ended(state: &State) -> impl Iterator<Item = &StepEnded> {
     state.stored.steps.values().filter_map(|step| step.ended.as_ref())
 }
 
-pub(super) fn make(state: &State, call: &Call, token: Uuid, now: Timestamp) -> FunctionCall {
+/// The protocol has a UUID for each function, and Go's SDK refuses anything else. The SDKs find the function by the call's URL.
+fn function_uuid(function_id: &str) -> Uuid {
+    let mut bytes = [0; 16];
+    bytes.copy_from_slice(&digest(&SHA256, function_id.as_bytes()).as_ref()[..16]);
+    uuid::Builder::from_custom_bytes(bytes).into_uuid()
+}
+
+pub(super) fn make(
+    state: &State,
+    call: &Call,
+    token: Uuid,
+    sdk: Sdk,
+    now: Timestamp,
+) -> FunctionCall {
     if let Some(fetch) = state.open_step(&call.step_id).and_then(|step| step.fetch.as_deref()) {
         return FunctionCall::Fetch(fetch.clone());
     }
@@ -78,23 +93,27 @@ pub(super) fn make(state: &State, call: &Call, token: Uuid, now: Timestamp) -> F
     let start = state.start();
     let event = start.events.first().map_or(&b"{}"[..], |event| &event.json);
     let events_size = start.events.iter().map(|event| event.json.len()).sum::<usize>();
-    let uses_api = event.len() + events_size + state.stored.size as usize > BODY_MAX;
-    let (events, steps) =
-        if uses_api { (list([]), b"{}".to_vec()) } else { (events_json(state), steps_json(state)) };
+    let uses_api =
+        sdk.fetches_state() && event.len() + events_size + state.stored.size as usize > BODY_MAX;
+    let (events, steps) = if uses_api {
+        (list([]), b"{}".to_vec())
+    } else {
+        (events_json(state), steps_json(state, sdk))
+    };
     // The SDK decides races by this order.
     let mut stack = Vec::from_iter(ended(state));
     stack.sort_unstable_by_key(|ended| ended.order);
     let stack = Vec::from_iter(stack.into_iter().map(|ended| quoted(&ended.id)));
     let head = format!(
         concat!(
-            r#"{{"version":{version},"use_api":{uses_api},"ctx":{{"run_id":"{run_id}","fn_id":{function_id},"step_id":{step_id},"#,
+            r#"{{"version":{version},"use_api":{uses_api},"ctx":{{"run_id":"{run_id}","fn_id":"{function_id}","step_id":{step_id},"#,
             r#""qi_id":"{token}","attempt":{attempt},"max_attempts":{attempts_max},"disable_immediate_execution":{only_plans},"#,
             r#""use_api":{uses_api},"stack":{{"stack":[{stack}],"current":{current}}}}},{defers}"event":"#,
         ),
         version = state.stored.version.unwrap_or(-1),
         uses_api = uses_api,
         run_id = state.id,
-        function_id = quoted(&start.function_id),
+        function_id = function_uuid(&start.function_id),
         step_id = quoted(&call.step_id),
         token = token,
         attempt = call.attempt,

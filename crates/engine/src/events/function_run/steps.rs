@@ -357,7 +357,7 @@ pub(super) fn end_due(step: &mut Step<'_>) {
                 "error",
                 json::error(
                     "InngestInvokeTimeoutError",
-                    "The invoked function has not ended in time.",
+                    "Timed out waiting for invoked function to complete",
                 )
                 .as_bytes(),
             )

@@ -34,7 +34,12 @@ pub const BUS_ID: &str = "events";
 
 /// A new id for a run or an event. It is a ULID, as the SDKs expect.
 pub(crate) fn new_id(now: &mut Now) -> String {
-    Ulid(now.run_id().as_u128()).to_string()
+    id_of_bits(now.run_id())
+}
+
+/// The ULID with these bits.
+pub fn id_of_bits(bits: Uuid) -> String {
+    Ulid(bits.as_u128()).to_string()
 }
 
 /// The bits of such an id. Those of a run are its run id in the store. `None` if the text is no ULID.

@@ -4,6 +4,7 @@ use proto::temporal::api::workflowservice::v1::{
 };
 
 use super::*;
+use crate::events::function_run::Sdk;
 use crate::events::function_run::{self, StreamPart};
 use crate::execution::{JournalSeen, Reset, StartInput, start};
 use crate::machine::{ClientRequest, Effect, Message, MessageAnswer};
@@ -158,7 +159,7 @@ fn the_stub_of_a_function_run_answers_alike_or_asks_for_the_journal() {
     };
     let grant = News { kind: Some(news::Kind::Grant(1)) };
     for input in [
-        To::Claim("step".to_owned(), token).into(),
+        To::Claim("step".to_owned(), token, Sdk::Other).into(),
         To::Unreachable("step".to_owned(), "away".to_owned()).into(),
         To::Checkpoint(token, Vec::new()).into(),
         To::InlineCheckpoint(Vec::new()).into(),

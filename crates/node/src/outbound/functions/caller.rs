@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use base::secret::Secret;
 use engine::events::function_run::answer::{Answer, Failure, Outcome};
-use engine::events::function_run::{CALL_TIME_MAX, Input};
+use engine::events::function_run::{CALL_TIME_MAX, Input, Sdk};
 use engine::execution::{AppCall, FunctionCall, FunctionOffer, Reply};
 use futures_util::future::BoxFuture;
 use store::ExecutionKey;
@@ -39,6 +39,13 @@ pub struct Caller {
 
 /// The shard of the run begins no calls now.
 struct Draining;
+
+/// With what a call was claimed.
+#[derive(Clone, Copy)]
+struct Claim {
+    token: Uuid,
+    sdk: Sdk,
+}
 
 fn shard(key: &ExecutionKey) -> u32 {
     shard_of(key.slot)
@@ -99,19 +106,38 @@ impl Caller {
                 served = Err(Draining);
                 return None;
             };
-            match self.executions.record(key, Input::Claim(offer.step_id.clone(), token)).await {
-                Some(Reply::FunctionCall(call)) => Some((permit, under_way, call)),
-                _ => None,
-            }
+            let claim = Claim { token, sdk: self.sdk(key, offer) };
+            Some((permit, under_way, claim, self.claim(key, offer, claim).await?))
         };
         let claimed = match &callee {
             Some(callee) => self.functions.outages.in_turn(callee, claim).await,
             None => claim.await,
         };
-        if let Some((_permit, _under_way, call)) = claimed {
-            self.make(key, offer, token, *call, callee).await;
+        if let Some((_permit, _under_way, claim, call)) = claimed {
+            self.make(key, offer, claim, *call, callee).await;
         }
         served
+    }
+
+    async fn claim(
+        &self,
+        key: &ExecutionKey,
+        offer: &FunctionOffer,
+        Claim { token, sdk }: Claim,
+    ) -> Option<Box<FunctionCall>> {
+        match self.executions.record(key, Input::Claim(offer.step_id.clone(), token, sdk)).await {
+            Some(Reply::FunctionCall(call)) => Some(call),
+            _ => None,
+        }
+    }
+
+    /// The SDK with which the function's app has registered, as far as this node knows.
+    fn sdk(&self, key: &ExecutionKey, offer: &FunctionOffer) -> Sdk {
+        let apps = &self.functions.apps;
+        let catalog = apps.catalogs.of(key.namespace);
+        let found =
+            catalog.function(&offer.function_id).and_then(|it| apps.get(key.namespace, &it.app));
+        found.map_or(Sdk::Other, |registered| Sdk::named(&registered.app.sdk))
     }
 
     /// `None` for the request of a step, which needs no app.
@@ -127,7 +153,7 @@ impl Caller {
         &self,
         key: &ExecutionKey,
         offer: &FunctionOffer,
-        token: Uuid,
+        claim: Claim,
         call: FunctionCall,
         callee: Option<Callee>,
     ) {
@@ -138,7 +164,7 @@ impl Caller {
                     fetch::make(&self.functions.web_for_steps, request).await
                 }
                 FunctionCall::App(call) => {
-                    self.call_app(key, offer, token, call, &mut expected).await
+                    self.call_app(key, offer, claim, call, &mut expected).await
                 }
             }
         };
@@ -152,8 +178,11 @@ impl Caller {
             (_, Some(callee)) => self.functions.outages.end(callee),
             (_, None) => {}
         }
-        let is_recorded =
-            self.executions.record(key, Input::Answered(token, Box::new(answer))).await.is_some();
+        let is_recorded = self
+            .executions
+            .record(key, Input::Answered(claim.token, Box::new(answer)))
+            .await
+            .is_some();
         if let Some(expected) = expected.filter(|_| is_recorded) {
             expected.confirm();
         }
@@ -164,14 +193,14 @@ impl Caller {
         &'c self,
         key: &ExecutionKey,
         offer: &FunctionOffer,
-        token: Uuid,
+        claim: Claim,
         call: AppCall,
         expected: &mut Option<Expected<'c>>,
     ) -> Answer {
-        let functions = &self.functions;
+        let (functions, Claim { token, sdk }) = (&self.functions, claim);
         if let Some(endpoint) = &call.endpoint {
             let (url, signing_key) = (endpoint.url.clone(), endpoint.signing_key.clone());
-            let invocation = Invocation { run_id: &key.id, offer, token, call };
+            let invocation = Invocation { run_id: &key.id, offer, token, call, sdk: Sdk::Other };
             return self.call_over_http(key.namespace, &url, &signing_key, invocation).await;
         }
         if let Err(error) = functions.apps.have_function(key.namespace, &offer.function_id).await {
@@ -188,18 +217,17 @@ impl Caller {
             ))
             .into();
         };
-        let invocation = Invocation { run_id: &key.id, offer, token, call };
+        if sdk != Sdk::named(&registered.app.sdk) {
+            return Outcome::Unreachable("it has just registered with another SDK".into()).into();
+        }
+        let invocation = Invocation { run_id: &key.id, offer, token, call, sdk };
         if function.url.is_empty() {
             let need = async {
                 if functions.drain.is_draining(shard(key)) {
                     return Need::Later;
                 }
                 // A run that was canceled in the meantime refuses the same claim.
-                match self.executions.record(key, Input::Claim(offer.step_id.clone(), token)).await
-                {
-                    Some(Reply::FunctionCall(_)) => Need::Now,
-                    _ => Need::Never,
-                }
+                self.claim(key, offer, claim).await.map_or(Need::Never, |_| Need::Now)
             };
             let request_id = connect::request_id(&key.id, token);
             let expected = expected.insert(functions.replies.expect(key.namespace, request_id));

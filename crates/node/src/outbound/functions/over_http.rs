@@ -6,6 +6,7 @@ use std::time::Duration;
 use base::offload;
 use base::secret::Secret;
 use bytes::Bytes;
+use engine::events::function_run::Sdk;
 use engine::events::function_run::answer::{Answer, Failure, Outcome, Response};
 use engine::execution::{AppCall, FunctionOffer};
 use http::header::{ACCEPT_ENCODING, CONTENT_TYPE};
@@ -32,6 +33,8 @@ pub(super) struct Invocation<'i> {
     pub(super) offer: &'i FunctionOffer,
     pub(super) token: Uuid,
     pub(super) call: AppCall,
+    /// From the registration. An answer cannot excuse itself from its signature.
+    pub(super) sdk: Sdk,
 }
 
 impl Invocation<'_> {
@@ -66,6 +69,30 @@ fn text<'d, D: serde::Deserializer<'d>>(from: D) -> Result<Bytes, D::Error> {
     String::deserialize(from).map(Bytes::from)
 }
 
+/// The end of a stream of Go's SDK. Its body is JSON, or the text of an error.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct StreamedByGo<'j> {
+    status: u16,
+    #[serde(borrow)]
+    body: &'j RawValue,
+    #[serde(default)]
+    no_retry: bool,
+    retry_at: Option<String>,
+}
+
+impl From<StreamedByGo<'_>> for Arrived {
+    fn from(StreamedByGo { status, body, no_retry, retry_at }: StreamedByGo<'_>) -> Self {
+        let error = (status >= 400).then(|| serde_json::from_str::<String>(body.get()).ok());
+        let body = error.flatten().unwrap_or_else(|| body.get().to_owned()).into();
+        let headers = BTreeMap::from([
+            ("x-inngest-no-retry".to_owned(), no_retry.to_string()),
+            ("retry-after".to_owned(), retry_at.unwrap_or_default()),
+        ]);
+        Self { status, headers, body }
+    }
+}
+
 impl Arrived {
     fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", String::as_str)
@@ -81,9 +108,13 @@ impl Arrived {
         format!("{}: {}", self.status, body.trim())
     }
 
-    fn into_answer(mut self, key: Option<&Secret>) -> Answer {
+    fn into_answer(mut self, key: Option<&Secret>, sdk: Sdk) -> Answer {
         if self.status == STREAMED && !self.header("x-inngest-sdk").is_empty() {
-            let Ok(inner) = serde_json::from_slice::<Self>(&self.body) else {
+            let inner = match sdk {
+                Sdk::Go => serde_json::from_slice::<StreamedByGo<'_>>(&self.body).map(Self::from),
+                Sdk::Other => serde_json::from_slice::<Self>(&self.body),
+            };
+            let Ok(inner) = inner else {
                 return Failure::of_server("the app's stream has ended without a result").into();
             };
             let headers =
@@ -101,7 +132,7 @@ impl Arrived {
             _ if !is_of_sdk => {
                 "the answer is not from the SDK; a proxy or a login page may have sent it"
             }
-            Some(key) if !self.is_signed_with(key) => {
+            Some(key) if sdk.signs_answers() && !self.is_signed_with(key) => {
                 "the answer does not have the app's signature"
             }
             _ => {
@@ -221,7 +252,10 @@ pub(super) async fn call(
             if arrived.header("x-inngest-sdk").is_empty() && may_have_credentials(url) {
                 arrived.body.clear();
             }
-            offload::JSON.run(arrived.body.len(), move || arrived.into_answer(key.as_ref())).await
+            let sdk = invocation.sdk;
+            offload::JSON
+                .run(arrived.body.len(), move || arrived.into_answer(key.as_ref(), sdk))
+                .await
         }
         Err(SendError::NotSent(why)) => Outcome::Unreachable(why).into(),
         Err(SendError::Broken(why)) => {

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::world::{DAY, World, story};
+use crate::events::function_run::Sdk;
 use crate::events::function_run::answer::{Operation, Response};
 use crate::events::function_run::endpoint::EndpointStart;
 use crate::events::function_run::{Input, StreamPart};
@@ -46,7 +47,8 @@ fn checkpoint(world: &mut World, steps: &Value) -> bool {
 
 /// Makes the call that finds out what comes next, if it is due.
 fn call(world: &mut World, steps: &Value) -> Option<AppCall> {
-    let Ok(Reply::FunctionCall(call)) = world.give(RUN, Input::Claim("step".into(), Uuid::max()))
+    let Ok(Reply::FunctionCall(call)) =
+        world.give(RUN, Input::Claim("step".into(), Uuid::max(), Sdk::Other))
     else {
         return None;
     };

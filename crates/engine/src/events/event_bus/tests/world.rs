@@ -18,7 +18,7 @@ use crate::events::event_bus::search::Search;
 use crate::events::event_bus::{BusContext, Request, Response, State};
 use crate::events::function_run::answer::Answer;
 use crate::events::function_run::endpoint::EndpointStart;
-use crate::events::function_run::{self, Input};
+use crate::events::function_run::{self, Input, Sdk};
 use crate::events::functions::event::FirstId;
 use crate::events::functions::{
     BUS_ID, Catalog, Event, LimitRule, Rule, event, id_bits, read_functions,
@@ -407,12 +407,15 @@ impl World {
             return waiting.push(Pending::Claim(run_id, step_id));
         }
         let token = self.now().run_id();
-        let Ok(Reply::FunctionCall(call)) = self.give(&run_id, Input::Claim(step_id, token)) else {
+        let Ok(Reply::FunctionCall(call)) =
+            self.give(&run_id, Input::Claim(step_id, token, Sdk::Other))
+        else {
             return;
         };
         let FunctionCall::App(call) = *call else { panic!("{call:?}") };
         let body: Value = serde_json::from_slice(&call.body).unwrap();
-        let reaction = react(&self.programs[body["ctx"]["fn_id"].as_str().unwrap()], &body);
+        let function_id = self.state(&run_id).start().function_id.as_str();
+        let reaction = react(&self.programs[function_id], &body);
         if let Some(step) = reaction.ran {
             let events = body["events"].as_array().unwrap().iter();
             let numbers = Vec::from_iter(

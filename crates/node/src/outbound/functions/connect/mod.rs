@@ -178,7 +178,7 @@ impl Workers {
         expected: &mut Expected<'_>,
         need: impl Future<Output = Need>,
     ) -> Answer {
-        let Invocation { run_id, offer, token, call } = &invocation;
+        let Invocation { run_id, offer, token, call, .. } = &invocation;
         let request = Request {
             request_id: expected.request_id().to_owned(),
             env_id: namespace.to_string(),
