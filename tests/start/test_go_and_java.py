@@ -8,8 +8,9 @@ from projects import RESULT, Project
 pytestmark = pytest.mark.nightly
 
 
-def test_go(tmp_path, secured):
-    project = Project.create(tmp_path, "go", "workflow")
+@pytest.mark.parametrize("kind", ["workflow", "function"])
+def test_go(tmp_path, secured, kind):
+    project = Project.create(tmp_path, "go", kind)
     assert RESULT in project.run()
     assert RESULT in project.run(**secured)
     assert "ok  \thello" in project.run("test")

@@ -46,7 +46,7 @@ def test_a_file_in_the_folders_place_stays(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("language", "kind", "others"), [("go", "job", "typescript or python"), ("java", "function", "typescript or python"), ("python", "steps", "typescript")]
+    ("language", "kind", "others"), [("go", "job", "typescript or python"), ("java", "function", "typescript or python or go"), ("python", "steps", "typescript")]
 )
 def test_a_kind_that_the_language_lacks(tmp_path, language, kind, others):
     line = refusal(tmp_path / "hello", "--language", language, "--kind", kind)

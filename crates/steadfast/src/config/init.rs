@@ -14,7 +14,7 @@ pub(crate) struct Init {
     #[arg(short, long, alias = "template", ignore_case = true, default_value = "workflow")]
     pub kind: Kind,
 
-    /// Its language. Go and Java have only a workflow, and only TypeScript has steps.
+    /// Its language. Go has a workflow and a function, Java has only a workflow, and only TypeScript has steps.
     #[arg(short, long, alias = "lang", ignore_case = true, default_value = "typescript")]
     pub language: Language,
 }
