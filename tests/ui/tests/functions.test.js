@@ -69,7 +69,7 @@ test('the run of an order is found, read, and run again from its failed step', a
   declined = 0;
   await page.locator('#step-c').getByRole('link', { name: 'Rerun from this step…' }).click();
   await click(page, 'button', 'Rerun');
-  await reloadUntil(page, 'main', /It has completed[^]*It is a rerun of[^]*start[^]*kept/);
+  await reloadUntil(page, 'main', /Completed[^]*It is a rerun of[^]*start[^]*kept/);
   assert.deepEqual(ran.toSorted(), [1007, 1008, 1009]);
   await close();
 });
