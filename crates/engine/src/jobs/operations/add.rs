@@ -132,7 +132,7 @@ impl Transaction<'_> {
     }
 
     /// The next number that no caller has chosen as an id. The steps grow, so that a long series of such ids takes few reads.
-    fn free_number(&mut self, queue: Queue) -> Decided<u64> {
+    pub(super) fn free_number(&mut self, queue: Queue) -> Decided<u64> {
         let (mut number, mut step) = (self.next_number(queue), 1);
         while self[queue].has_chosen_numbers
             && self.number_of(queue, &number.to_string())?.is_some_and(|holder| holder != number)

@@ -88,12 +88,17 @@ impl Transaction<'_> {
     /// Adds the job that has waited for the holder, if there is one, and returns its id.
     fn add_next(&mut self, queue: Queue, holder: Holder) -> Decided<Option<String>> {
         let Some(next) = holder.next else { return Ok(None) };
-        let job_id = next.id.clone().unwrap_or_default();
+        let (mut number, mut job_id) = (holder.next_number, next.id.clone().unwrap_or_default());
         // Somebody may have added a job with the same id meanwhile.
         if self.find(queue, &job_id)?.is_some() {
-            return Ok(None);
+            if job_id != number.to_string() {
+                return Ok(None);
+            }
+            // The id was generated, so that is another job.
+            number = self.free_number(queue)?;
+            job_id = number.to_string();
         }
-        self.insert(self.new_job(queue, (holder.next_number, job_id.clone()), &next), &next)?;
+        self.insert(self.new_job(queue, (number, job_id.clone()), &next), &next)?;
         Ok(Some(job_id))
     }
 

@@ -30,3 +30,17 @@ fn long_ids_that_differ_only_at_their_end_are_different() {
     }
     assert_eq!(world.call("q describe")["counts"]["waiting"], 4);
 }
+
+#[test]
+fn a_kept_job_gets_another_id_if_a_caller_has_chosen_its_number() {
+    let mut world = World::new();
+    let add = r#"q add {"name": "kept", "deduplication": {"id": "d", "keepLastIfActive": true}}"#;
+    world.call(add);
+    world.call(r#"q take {"token": "t"}"#);
+    world.call(add);
+    world.call(r#"q add {"id": "2", "name": "chosen"}"#);
+    world.call(r#"q complete {"id": "1", "token": "t"}"#);
+    for name in ["chosen", "kept"] {
+        assert_eq!(world.call(r#"q take {"token": "t"}"#)["jobs"][0]["name"], name);
+    }
+}
