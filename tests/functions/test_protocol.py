@@ -71,6 +71,14 @@ def test_an_error_of_the_function_in_the_call_for_a_step_fails_the_run(shop, sit
     assert shop.run_of(shop.send("f"), "Failed")["output"] == error
 
 
+@pytest.mark.parametrize("code", ["non_retriable_error", "retry_after_error"])
+def test_python_can_catch_the_errors_of_a_step_that_it_reports_for_the_function(shop, site, code):
+    error = {"code": code, "message": "declined"}
+    script(shop, site, step("StepPlanned"), answer(500, error), DONE, sdk="inngest-py:v0.5")
+    assert shop.result(shop.send("f")) == 7
+    assert calls(site)[-1]["steps"] == {"a": {"error": error}}
+
+
 def test_go_streams_json_and_gets_errors_with_data(shop, site):
     ends = [(206, [{"id": "a", "op": "StepPlanned"}]), (500, "error calling function: oops"), (200, "7")]
     script(shop, site, *(answer(201, {"status": status, "body": body, "headers": None}) for status, body in ends))

@@ -143,7 +143,6 @@ impl Transaction<'_> {
             ..Held::default()
         };
         let mut held = self.get(&row)?.unwrap_or_else(|| new.clone());
-        // A batch may be as large as one event.
         if held.count > 0 && held.size as usize + event.json.len() > BATCH_SIZE_MAX {
             self.release_held(&row)?;
             held = new;

@@ -99,6 +99,16 @@ impl From<Failure> for Answer {
     }
 }
 
+/// Python's SDK reports these errors for the whole function even if a step has raised them.
+fn may_be_of_step(error: &str) -> bool {
+    #[derive(Deserialize)]
+    struct Coded {
+        code: String,
+    }
+    serde_json::from_str(error)
+        .is_ok_and(|Coded { code }| matches!(&*code, "non_retriable_error" | "retry_after_error"))
+}
+
 /// A response that has come from an SDK, over HTTP or Connect.
 pub struct Response {
     /// 200: the function has returned. 206: operations. Any other is a failure.
@@ -129,7 +139,7 @@ impl Response {
             200 if is_json() => Outcome::Returned(Bytes::copy_from_slice(text.as_bytes())),
             400.. if text.starts_with('{') && is_json() => Outcome::Failed(Failure {
                 error: Bytes::copy_from_slice(text.as_bytes()),
-                is_of_function: true,
+                is_of_function: !may_be_of_step(text),
                 ..failure
             }),
             400.. if text.starts_with(GO_ERROR) => {

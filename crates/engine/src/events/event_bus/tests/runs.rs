@@ -116,7 +116,7 @@ fn a_last_call_that_began_before_the_timeout_completes_its_run() {
 fn an_invocation_gets_a_result_or_a_reason() {
     let (slow, nap) = ("slow", json!([{"id": "nap", "op": "Sleep", "name": "1h"}]));
     for (target, expected) in
-        [("g", r#"{"data":{"a":{"data":0}}}"#), ("none", "was not started"), (slow, "Timeout")]
+        [("g", r#"{"data":{"a":{"data":0}}}"#), ("none", "could not find"), (slow, "Timeout")]
     {
         let functions = json!([{"id": "f", "program": invoke(target)}, {"id": "g"}, {"id": slow, "program": nap}]);
         story(&functions, |world| {
