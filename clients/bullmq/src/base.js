@@ -8,6 +8,8 @@ const { PREFIX, queueOf, text } = require('./convert');
 const { closed } = require('./errors');
 const { Patience, endless, isClient, redisOptionsOf } = require('./patience');
 
+/** Programs build Redis calls from `queue.keys`. With the real names, redis/guard.js recognises and refuses those. */
+const KEYS = ['', ...'active wait waiting-children paused id delayed prioritized stalled-check completed failed stalled repeat limiter meta events pc marker de'.split(' ')];
 /** The server counts a client for 30 seconds. */
 const ATTEND_EVERY_MS = 10_000;
 /** A worker that closes or pauses waits for these, although no job of it runs. */
@@ -47,7 +49,7 @@ class Base extends EventEmitter {
     this.prefix = options.prefix ?? PREFIX;
     this.qualifiedName = `${this.prefix}:${name}`;
     this.queue = queueOf(this.qualifiedName);
-    this.keys = { '': this.toKey('') };
+    this.keys = Object.fromEntries(KEYS.map((key) => [key, this.toKey(key)]));
     this.patience = connection.patience;
   }
 

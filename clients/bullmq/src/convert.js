@@ -60,7 +60,7 @@ function rulesOf(options) {
     priority: priorityOf(priority) || undefined,
     lifo: lifo ? true : undefined,
     attempts: whole(attempts, COUNT_MAX) || undefined,
-    backoff: delay ? { delayMs: whole(delay), exponential: type === 'exponential', jitter } : undefined,
+    backoff: delay ? { delayMs: whole(delay), exponential: type === 'exponential', jitter: Math.min(Math.max(Number(jitter), 0), 1) || undefined } : undefined,
     keepCompleted: keepOf(options.removeOnComplete),
     keepFailed: keepOf(options.removeOnFail),
     group: group?.id === undefined ? undefined : text(group.id),

@@ -5,6 +5,9 @@ const { connect } = require('./copy/connect');
 const { move, undo } = require('./copy/move');
 const { steadfast } = require('./index');
 
+// NODE_OPTIONS may preload the module, which would refuse this command's calls.
+process.env.STEADFAST_JOBS_ALLOW_REDIS = '1';
+
 const USAGE = `Pauses the queues of BullMQ and Bull in Redis, and copies their jobs and schedulers to Steadfast.
 
 Usage: steadfast-bullmq-copy --redis redis://HOST:6379 [--url http://HOST:7243] [OPTIONS] [QUEUE ...]

@@ -1,4 +1,5 @@
 import type { ConnectionOptions as TlsOptions } from 'node:tls';
+// @ts-ignore BullMQ 5 has no backends.
 import type { BackendFactory, IQueueBackend, Job } from 'bullmq';
 
 export interface SteadfastOptions {
@@ -39,10 +40,12 @@ export interface SteadfastBackend extends IQueueBackend {
 export function steadfast(options?: SteadfastOptions): BackendFactory<SteadfastBackend, any>;
 
 /**
- * Makes Steadfast the default of each copy of `bullmq` in this thread, also of those that are loaded later. A library that only knows
- * Redis then throws when it makes a queue. `node --import steadfast-bullmq/register` calls it without options.
+ * Moves each copy of BullMQ 5, BullMQ 6 and Bull 4 in this thread to Steadfast, also those that are loaded later. Any other version
+ * stops the program. `node --import steadfast-bullmq/register` calls it without options.
+ *
+ * `bundled` takes all exports of a BullMQ that is part of a bundle.
  */
-export function register(options?: SteadfastOptions): void;
+export function register(options?: SteadfastOptions & { bundled?: object }): void;
 
 /**
  * A processor that gives `handle` up to `size` jobs at a time. The worker's `concurrency` must be at least `size`. A smaller batch

@@ -3,7 +3,10 @@ const { Backend } = require('./backend');
 const { inBatches } = require('./batches');
 const { Connection } = require('./connection');
 const { Databases } = require('./databases');
+const { adaptBundled } = require('./libraries');
 const { isDefault, preload, refusesRedis, watchRedis } = require('./preload');
+const { silenceWhileUnused } = require('./redis/guard');
+const { noteQueue } = require('./redis/keys');
 const { handDown, inherited } = require('./sandbox');
 
 /** `isForAll` says whether the factory that this returns is BullMQ's default. Only then do sandboxes get the same. */
@@ -24,6 +27,8 @@ function factoryOf(
   function factory(name, options, role = { withBlockingConnection: Boolean(name) && options.blockingConnection }) {
     const { withBlockingConnection = false, blocking = false } = role;
     const backend = new Backend(connection, name, options);
+    silenceWhileUnused(options.connection);
+    if (name) noteQueue(backend.prefix, name);
     if (name) databases.note(backend.qualifiedName, options.connection);
     if (withBlockingConnection && isForAll(factory)) handDown(options, inheritance);
     if (withBlockingConnection) backend.serve(this);
@@ -49,6 +54,7 @@ function register(options) {
     return (factory ??= factoryOf(options ?? inherited?.options ?? {}, () => true)).apply(this, args);
   }
   preload(lazy, options !== undefined || (inherited?.refusesRedis ?? true));
+  if (options && 'bundled' in options) adaptBundled(options.bundled);
 }
 
 module.exports = { inBatches, register, steadfast };

@@ -1,32 +1,26 @@
 'use strict';
 // Gives a backend to each copy of BullMQ in this thread, now or when it is loaded. Node loads BullMQ as CommonJS, also for `import`.
-const { existsSync } = require('node:fs');
 const Module = require('node:module');
-const { dirname, join } = require('node:path');
+const { allowsRedis, shared } = require('./adapter');
+const { adaptOrRefuse } = require('./libraries');
+const { guardRedis } = require('./redis/guard');
 
 /** @typedef {(...args: any[]) => any} Factory */
-/** @typedef {{ factory: Factory, refusesRedis: boolean }} Preloaded */
 
 const CHOOSES_BACKEND = /[\\/]utils[\\/]create-backend\.js$/;
 const CONNECTS_TO_REDIS = /[\\/]classes[\\/]redis-connection\.js$/;
-const QUEUE_OF_BULL = /[\\/]bull[\\/]lib[\\/]queue\.js$/;
 const HAS_WORKER = /[\\/]classes[\\/]worker\.js$/;
-
-/** All copies of this package share it, so that the last `preload` counts, and only one warns. @type {{ current?: Preloaded, watchesRedis?: boolean }} */
-const shared = (/** @type {any} */ (globalThis)[Symbol.for('steadfast-bullmq.preload')] ??= {});
-
-const allowsRedis = () => /^(1|true|yes)$/i.test(process.env.STEADFAST_JOBS_ALLOW_REDIS?.trim() ?? '');
 
 const loadedModules = () => Object.values(require.cache ?? {}).filter((module) => module !== undefined);
 
 /**
  * @param {Factory} factory
- * @param {boolean} refusesRedis Whether a library that only knows Redis gets an error. Otherwise it gets a warning.
+ * @param {boolean} refusesRedis Whether BullMQ 5 and Bull use Steadfast too. Otherwise they stay on Redis, with a warning.
  */
 function preload(factory, refusesRedis) {
   const isFirst = shared.current === undefined;
   shared.current = { factory, refusesRedis };
-  if (isFirst) forEachModule((module) => (serve(module), guard(module)));
+  if (isFirst) forEachModule((module) => [serve, adaptOrRefuse, guardRedis].forEach((visit) => visit(module)));
   else loadedModules().forEach(serve);
 }
 
@@ -46,35 +40,6 @@ function forEachModule(visit) {
 /** @param {NodeJS.Module} module */
 function serve({ filename, exports }) {
   if (CHOOSES_BACKEND.test(filename)) exports.setDefaultBackendFactory?.(shared.current?.factory);
-}
-
-/** BullMQ before version 6, and Bull, have no choice of a backend. @param {NodeJS.Module} module */
-function guard(module) {
-  const { filename, exports } = module;
-  if (QUEUE_OF_BULL.test(filename) && typeof exports === 'function') module.exports = guarded(exports, 'Bull', filename);
-  if (CONNECTS_TO_REDIS.test(filename) && exports.RedisConnection && !existsSync(join(dirname(filename), '../utils/create-backend.js'))) {
-    exports.RedisConnection = guarded(exports.RedisConnection, 'BullMQ before version 6', filename);
-  }
-}
-
-/**
- * @param {any} constructor It connects to Redis.
- * @param {string} library
- * @param {string} filename
- */
-function guarded(constructor, library, filename) {
-  let hasWarned = false;
-  const object = () => {
-    if (allowsRedis()) return;
-    const message = `${library} cannot use Steadfast, so its jobs go to Redis (${filename}). Upgrade it to BullMQ 6, or set STEADFAST_JOBS_ALLOW_REDIS=1.`;
-    if (shared.current?.refusesRedis) throw new Error(message);
-    if (!hasWarned) process.emitWarning(message);
-    hasWarned = true;
-  };
-  return new Proxy(constructor, {
-    construct: (...args) => (object(), Reflect.construct(...args)),
-    apply: (...args) => (object(), Reflect.apply(...args)),
-  });
 }
 
 /** Whether a loaded copy of BullMQ has this factory as its default. @param {Factory} factory */
