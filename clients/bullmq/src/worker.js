@@ -61,6 +61,7 @@ class WorkerBackend extends Getters {
   /** Whether a job has begun since the last wait. */
   #isBusy = false;
   #lacksWorker = false;
+  #checksStalls = false;
 
   /** `caller` has called the factory. It is the `Worker`, unless the program has wrapped the factory. */
   serve(caller) {
@@ -71,6 +72,8 @@ class WorkerBackend extends Getters {
 
   #take(token, worker = this.options.name) {
     const { lockDuration, limiter, group, maxStalledCount, stalledInterval, skipStalledCheck } = this.options;
+    // A job that was taken by hand stays active until somebody checks for stalls.
+    const mayStall = !skipStalledCheck && (this.#checksStalls || WORKER_TOKEN.test(token));
     return {
       token: text(token),
       lockMs: wholeIfSet(lockDuration),
@@ -79,7 +82,7 @@ class WorkerBackend extends Getters {
       groupLimits: workerLimitsOf(group),
       stalledMax: wholeIfSet(maxStalledCount, COUNT_MAX),
       // The worker's own check comes first, because that emits its `stalled` event.
-      graceMs: whole(skipStalledCheck ? Infinity : 2 * stalledInterval),
+      graceMs: whole(mayStall ? 2 * stalledInterval : Infinity),
       takesDeferredErrors: true,
       reportsBegin: true,
     };
@@ -157,6 +160,11 @@ class WorkerBackend extends Getters {
 
   async reconnectBlocking() {}
 
+  /** For a job that no handler has seen. */
+  giveBack(id, token) {
+    this.#handOver.giveBack({ id, token });
+  }
+
   close(force) {
     // The connection may be gone before the answers to these calls arrive.
     for (const { token } of this.closing ? [] : this.#taking) {
@@ -223,6 +231,7 @@ class WorkerBackend extends Getters {
   }
 
   async moveStalledJobsToWait() {
+    this.#checksStalls = true;
     const { ids } = await this.call('recoverStalled', { stalledMax: wholeIfSet(this.options.maxStalledCount, COUNT_MAX) });
     return ids.length < RECOVERED_MAX ? ids : [...ids, ...(await this.moveStalledJobsToWait())];
   }
