@@ -230,32 +230,32 @@ class Getters extends Base {
     return [[count, closedAt, closedCount].map(String), minutes.slice(wanted.skip, wanted.skip + wanted.count).map(String), minutes.length];
   }
 
-  async #scheduler(id) {
+  async scheduler(id) {
     return (await this.call('schedulers', { id: text(id) })).schedulers[0];
   }
 
   async getJobScheduler(id) {
-    const scheduler = await this.#scheduler(id);
+    const scheduler = await this.scheduler(id);
     return scheduler ? [Object.entries(schedulerFields(scheduler)).flat(), String(scheduler.nextAt)] : [null, null];
   }
 
   async isJobScheduler(id) {
-    return (await this.#scheduler(id)) !== undefined;
+    return (await this.scheduler(id)) !== undefined;
   }
 
   async getJobSchedulerData(id) {
-    const scheduler = await this.#scheduler(id);
+    const scheduler = await this.scheduler(id);
     return scheduler ? schedulerFields(scheduler) : {};
   }
 
   async getJobSchedulersRange(start, end, asc) {
-    const wanted = await span(start, end, () => this.getJobSchedulersCount());
-    const schedulers = await this.#schedulers(wanted, asc);
+    const schedulers = await this.schedulers(start, end, asc);
     return schedulers.flatMap(({ id, nextAt }) => [id, String(nextAt)]);
   }
 
   /** A span of them, in the order of their next times. */
-  async #schedulers({ skip, count }, asc) {
+  async schedulers(start, end, asc) {
+    const { skip, count } = await span(start, end, () => this.getJobSchedulersCount());
     if (count < Infinity) return this.#list('schedulers', 'schedulers', { reverse: !asc }, { skip, count });
     // A list of all must lack none, but the times may change between two pages. The ids stay.
     const all = (await this.#list('schedulers', 'schedulers', { byId: true })).sort((one, other) => one.nextAt - other.nextAt);

@@ -45,8 +45,47 @@ function handDown(options, inheritance) {
   Object.defineProperty(options, field, { value: options.useWorkerThreads ? ofThread : ofProcess, enumerable: false, writable: true, configurable: true });
 }
 
+/** How many sandboxes are starting with the variable in this process's environment. */
+let starting = 0;
+
+/**
+ * Starts a sandbox for a library that gives it the flags and the environment of this process. It must read the flags at once.
+ * @param {{ execArgv: string[], env?: NodeJS.ProcessEnv }} wanted
+ * @param {() => Promise<unknown>} start
+ */
+function startWith({ execArgv, env }, start) {
+  const flags = process.execArgv;
+  process.execArgv = execArgv;
+  if (env?.[NAME]) process.env[NAME] = env[NAME];
+  starting++;
+  const started = start();
+  process.execArgv = flags;
+  return started.finally(() => {
+    if (--starting === 0 && inherited === undefined) delete process.env[NAME];
+  });
+}
+
+/**
+ * Makes a `ChildPool` of BullMQ 5 use what `handDown` has put into these options. Early versions know no such options.
+ * @param {any} pool
+ * @param {any} options
+ */
+function equipPool(pool, options) {
+  const field = options.useWorkerThreads ? 'workerThreadsOptions' : 'workerForkOptions';
+  if (!options[field]?.execArgv) return;
+  if (field in pool.opts) {
+    pool.opts[field] = options[field];
+    return;
+  }
+  const retain = pool.retain.bind(pool);
+  pool.retain = (/** @type {string} */ file, /** @type {unknown[]} */ ...rest) => {
+    const start = () => retain(file, ...rest);
+    return pool.getFree(file).length > 0 ? start() : startWith(options[field], start);
+  };
+}
+
 const handed = threads.getEnvironmentData(NAME) ?? process.env[NAME];
 /** What the worker has handed down, if this is a sandbox, or something that a sandbox has started. @type {Inheritance | undefined} */
 const inherited = typeof handed === 'string' ? deserialize(Buffer.from(handed, 'base64')) : undefined;
 
-module.exports = { handDown, inherited };
+module.exports = { equipPool, handDown, inherited };
