@@ -100,18 +100,52 @@ test('a worker with a backend of its own leaves its sandboxes alone', (t) => {
   assert.equal(scene(t).worker(PROCESSOR, { autorun: false }).opts.workerForkOptions, undefined);
 });
 
-test('a library that only knows Redis fails, unless Redis is allowed', async () => {
+const register = (args, env) => run(['--import', 'steadfast-bullmq/register', ...args], env);
+
+for (const [name, source, part, version] of [['bullmq', 'bullmq5', 'dist/cjs', '4.18.2'], ['bullmq', 'bullmq', 'dist/cjs', '7.0.0'], ['bull', 'bull', 'lib', '3.29.3']]) {
+  test(`${name} ${version} stops the program before its first queue, unless Redis is allowed`, async () => {
+    const copy = `node_modules/copy-${version}`;
+    fs.cpSync(join(MODULES, source, part), join(folder, copy, part), { recursive: true });
+    fs.symlinkSync(join(MODULES, source, 'node_modules'), join(folder, copy, 'node_modules'));
+    write(`${copy}/package.json`, JSON.stringify({ name, version, main: name === 'bull' ? 'lib/queue.js' : 'dist/cjs/index.js' }));
+    const load = `require('copy-${version}');`;
+    await assert.rejects(register([write('unsupported.cjs', load)]), { code: 1, stderr: new RegExp(`${name} ${version} cannot use Steadfast`) });
+    assert.equal((await register([write('allowed.cjs', `${load} process.env.STEADFAST_JOBS_ALLOW_REDIS = '1';`)])).stderr, '');
+  });
+}
+
+test('a client that only the queues get reports no missing Redis', async (t) => {
+  const { name, queue } = scene(t);
   const program = write(
-    'old.cjs',
-    `const [old, Bull, connection] = [require('bullmq5'), require('bull'), ${CONNECTION}];
-    const makers = [() => new old.Queue('q', { connection }), () => new old.FlowProducer({ connection }), () => Bull('q', { redis: connection })];
-    for (const make of makers) try { make(); console.log('made'); } catch (error) { console.log(error.message.split(',')[0]); }
-    process.exit();`,
+    'own-client.mjs',
+    `import Redis from 'ioredis';
+    import { Queue } from 'bullmq5';
+    const connection = new Redis({ ...${CONNECTION}, retryStrategy: () => 10, maxRetriesPerRequest: null });
+    const queue = new Queue('${name}', { connection });
+    await new Promise((resolve) => connection.once('reconnecting', resolve));
+    await queue.add('added', {}, { backoff: { type: 'fixed', delay: 1, jitter: true } });
+    console.log(await (await queue.client).ping());
+    await queue.close();
+    await connection.quit();`,
   );
-  const lines = async (env) => (await run(['--require', 'steadfast-bullmq/register', program], env)).stdout.trim().split('\n');
-  assert.deepEqual(await lines(), ['BullMQ before version 6', 'BullMQ before version 6', 'Bull'].map((it) => `${it} cannot use Steadfast`));
-  assert.deepEqual(await lines({ STEADFAST_JOBS_ALLOW_REDIS: '1' }), ['made', 'made', 'made']);
+  assert.deepEqual({ ...(await register([program])) }, { stdout: 'PONG\n', stderr: '' });
+  assert.deepEqual(await names(queue), ['added']);
 });
+
+for (const library of ['bullmq', 'bullmq5', 'bullmq5early', 'bull']) {
+  test(`a bundle with ${library} uses Steadfast`, async (t) => {
+    const { name, queue } = scene(t);
+    const isExternal = library === 'bull';
+    const head = isExternal
+      ? `import Queue from 'bull';`
+      : `import * as bundled from '${library}'; import { Queue } from '${library}'; import { register } from 'steadfast-bullmq'; register({ bundled });`;
+    const source = write('source.mjs', `${head} const queue = new Queue('${name}', { connection: ${CONNECTION}, redis: ${CONNECTION} }); queue.add('bundled', {}).then(() => queue.close());`);
+    const outfile = join(folder, 'bundle.cjs');
+    await require('esbuild').build({ entryPoints: [source], outfile, bundle: true, minify: true, platform: 'node', external: ['bull'] });
+    await (isExternal ? register : run)([outfile]);
+    assert.deepEqual((await queue.getJobs()).map((job) => job.name), ['bundled']);
+  });
+}
 
 test('each file of the package can be named', () => {
   const { resolve } = require('node:module').createRequire(join(folder, 'program.cjs'));
