@@ -9,11 +9,11 @@ const { isNumber } = require('./redis-queue');
 /** @typedef {import('./translate').Fields} Fields */
 
 /**
- * The server gives out numbers itself.
- * @param {string} id
+ * The server gives out numbers itself, perhaps during the copy. Only a number that the program has chosen stays.
+ * @param {Member} member
  * @returns {string}
  */
-const idOf = (id) => (isNumber(id) ? `redis-${id}` : text(id));
+const idOf = ({ id, fields }) => (isNumber(id) && String(fields.options?.jobId) !== id ? `redis-${id}` : text(id));
 
 class Ids {
   /** @type {Map<string, Map<string, Fields>>} The jobs that have an id, by queue. */
@@ -33,7 +33,7 @@ class Ids {
    */
   async load(target, members) {
     for (const queue of new Set(members.map(({ queue }) => queue))) {
-      this.#taken.set(queue.name, await target.jobs(queue.name, members.filter((it) => it.queue === queue).map(({ id }) => idOf(id))));
+      this.#taken.set(queue.name, await target.jobs(queue.name, members.filter((it) => it.queue === queue).map(idOf)));
     }
     // A parent that an earlier run has copied may have ended and be gone.
     for (const { fields } of members.filter(({ fields }) => fields.parent)) {
@@ -64,14 +64,14 @@ class Ids {
   #assign(member, isAlone) {
     const { queue, id, key, fields } = member;
     const taken = /** @type {Map<string, Fields>} */ (this.#taken.get(queue.name));
-    const other = taken.get((fields.id = idOf(id)));
+    const other = taken.get((fields.id = idOf(member)));
     // Redis has let this job pass, so it runs.
     if (this.#held.has(member)) fields.deduplication = undefined;
     if (!other) return !taken.set(fields.id, {});
     const isAlike = other.name === fields.name && isDeepStrictEqual(other.data ?? null, JSON.parse(member.data));
     // Redis may have lost the mark in a crash. A scheduler's job has its time in its id.
     if ((isAlike && other.addedAt === fields.addedAt && !queue.hasOtherSource) || (id.startsWith('repeat:') && other.schedulerId)) return true;
-    if (fields.id.startsWith('redis-') || !key) {
+    if (fields.id.startsWith('redis-') || (isNumber(id) && !isAlike) || !key) {
       fields.id = `${fields.id}-${queue.move}-${fields.addedAt ?? Date.now()}`;
       this.findings.note(queue, 'jobs get longer ids, because other jobs have theirs', fields.id);
       return false;

@@ -70,9 +70,9 @@ function lasting(options, ...more) {
  */
 function priorityOf({ queue, id, fields, state }, options, findings) {
   const priority = whole(Number(fields.priority ?? options.priority));
-  if (queue.library === 'Bull' && options.timeout) findings.note(queue, 'BullMQ has no option `timeout`, so the handler must end these jobs itself', id);
+  if (queue.library === 'Bull' && options.timeout) findings.note(queue, 'only if you replace Bull: BullMQ has no option `timeout`, so the handler must end these jobs itself', id);
   if (queue.library === 'Bull' && options.backoff?.type === 'exponential') {
-    findings.note(queue, "an exponential backoff waits 1, 2, 4 times its delay in BullMQ, in place of Bull's 1, 3, 7", id);
+    findings.note(queue, "only if you replace Bull: an exponential backoff waits 1, 2, 4 times its delay in BullMQ, in place of Bull's 1, 3, 7", id);
   }
   const goesLast = priority > LOWEST_PRIORITY + 1 || (priority === 0 && queue.hasPrioritiesFirst && state === 'waiting');
   if (goesLast) findings.note(queue, `jobs get the priority ${LOWEST_PRIORITY}, so that they still run last`, id);
@@ -115,7 +115,9 @@ function historyOf(job, findings) {
   const number = (field) => whole(Number(field)) || undefined;
   const [traces, kept] = [valueOf(fields.stacktrace), latest(logs.slice(-LINES_MAX), LOG_MAX)];
   if (kept.length < logs.length) findings.note(job.queue, 'only the end of a very long log is copied', job.id);
-  const attemptsMade = number(fields.attemptsMade ?? fields.atm);
+  // Bull does not count the attempt that has succeeded.
+  const uncounted = job.queue.library === 'Bull' && job.state === 'completed' ? 1 : 0;
+  const attemptsMade = whole(Number(fields.attemptsMade ?? fields.atm)) + uncounted || undefined;
   const history = {
     attemptsMade,
     attemptsStarted: number(fields.ats) ?? attemptsMade,

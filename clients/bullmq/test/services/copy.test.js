@@ -128,7 +128,7 @@ test('only ids that the server gives out change, and a reused id is a new job', 
   const old = bull();
   for (const jobId of ['1234567890123456789', '007', 'order:17:id', '42']) await old.add({}, { jobId });
   await copy();
-  assert.deepEqual((await queue.getWaiting()).map(({ id }) => id), ['1234567890123456789', '007', 'order:17:id', 'redis-42']);
+  assert.deepEqual((await queue.getWaiting()).map(({ id }) => id), ['1234567890123456789', '007', 'order:17:id', '42']);
   await (await old.getJob('42')).remove();
   await old.add({ second: true }, { jobId: '42' });
   assert.deepEqual([(await copy()).jobs, await queue.count()], [1, 5]);
