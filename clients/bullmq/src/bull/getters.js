@@ -7,7 +7,9 @@ const { backendOf, sessionOf } = require('./session');
 
 /** @typedef {import('./convert').Fields} Fields */
 /** @typedef {Parameters<typeof override>[1]} Replacements */
+/** @typedef {{ start: number, end: number, asc: boolean }} Range */
 
+const WAITING_TYPES = ['wait', 'waiting', 'paused'];
 const TYPES = ['waiting', 'active', 'completed', 'failed', 'delayed', 'paused'];
 
 /** Bull takes lists, and texts with commas. @param {unknown} given */
@@ -19,7 +21,7 @@ const typesOf = (given) => [given].join().match(/[^\s,]+/g) ?? TYPES;
  * @param {Fields} queue As the server describes it.
  */
 function statesOf(type, { paused }) {
-  if (['wait', 'waiting', 'paused'].includes(type)) return (type === 'paused') === paused ? WAITING : [];
+  if (WAITING_TYPES.includes(type)) return (type === 'paused') === paused ? WAITING : [];
   return TYPES.includes(type) ? [type] : [];
 }
 
@@ -30,21 +32,32 @@ function statesOf(type, { paused }) {
 const countOf = (type, queue) => (type === 'repeat' ? queue.schedulers : statesOf(type, queue).reduce((sum, state) => sum + queue.counts[state], 0));
 
 /**
+ * @param {any} backend
+ * @param {string} state
+ * @param {Range} range
+ * @returns {Promise<string[]>}
+ */
+async function idsInState(backend, state, { start, end, asc }) {
+  const [ids] = await backend.getRanges([state], start, end, asc);
+  // The backend turns these two around for BullMQ.
+  return asc && ['waiting', 'active'].includes(state) ? ids.reverse() : ids;
+}
+
+/**
  * The ids in a range as Redis has it: with its end, and with negative positions from the end of the list.
  * @param {any} backend
  * @param {string} type
  * @param {Fields} queue
- * @param {{ start: number, end: number, asc: boolean }} range
+ * @param {Range} range
  */
 async function idsOf(backend, type, queue, { start, end, asc }) {
+  if (!WAITING_TYPES.includes(type)) return TYPES.includes(type) ? idsInState(backend, type, { start, end, asc }) : [];
   const states = statesOf(type, queue);
   let [first, last] = [start, end].map((position) => (position < 0 ? countOf(type, queue) + position : position));
   const parts = [];
   for (const state of asc ? states : states.toReversed()) {
     if (last < 0) break;
-    const [ids] = await backend.getRanges([state], Math.max(first, 0), last, asc);
-    // The backend turns these two around for BullMQ.
-    parts.push(asc && ['waiting', 'active'].includes(state) ? ids.reverse() : ids);
+    parts.push(await idsInState(backend, state, { start: Math.max(first, 0), end: last, asc }));
     first -= queue.counts[state];
     last -= queue.counts[state];
   }
@@ -66,7 +79,7 @@ const lists = (original) => ({
     return Object.fromEntries(known.map((type) => [type, countOf(type, queue)]));
   },
   async getRanges(types, start = 0, end = -1, asc = false) {
-    const queue = await backendOf(this).call('describe');
+    const queue = typesOf(types).some((type) => WAITING_TYPES.includes(type)) ? await backendOf(this).call('describe') : {};
     const range = { start: Number(start), end: Number(end), asc };
     return (await Promise.all(typesOf(types).map((type) => idsOf(backendOf(this), type, queue, range)))).flat();
   },

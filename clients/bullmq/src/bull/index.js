@@ -22,8 +22,8 @@ const CLIENTS = ['client', 'eclient', 'bclient'];
 function construct(Queue, queue, [name, ...rest]) {
   const url = typeof rest[0] === 'string' ? rest.shift() : undefined;
   const given = rest[0] || {};
-  // Bull refuses options that are no object.
-  const options = typeof given === 'object' ? { ...given, skipVersionCheck: true } : given;
+  // Without a URL, Bull refuses options that are no object.
+  const options = url !== undefined || typeof given === 'object' ? { ...given, skipVersionCheck: true } : given;
   // Bull defines getters that connect. They can only be replaced if they were configurable before.
   for (const client of CLIENTS) Object.defineProperty(queue, client, { configurable: true });
   Queue.call(queue, name, url ?? options, options);

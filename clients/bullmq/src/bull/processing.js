@@ -12,7 +12,19 @@ const { sessionOf } = require('./session');
 const RECOVERED_MAX = 200;
 
 /**
- * Returns the ids of the stalled jobs that run again. The others fail when a worker takes them.
+ * A job that has stalled too often waits in front, and fails when it is taken. That must not wait for a free handler.
+ * @param {any} queue
+ * @param {number} count
+ */
+async function failStalled(queue, count) {
+  for (let left = count; left > 0; left--) {
+    const [, otherId] = (await sessionOf(queue).taker().takeNow()) ?? [];
+    if (otherId !== undefined) return sessionOf(queue).taker().giveBack(otherId);
+  }
+}
+
+/**
+ * Returns the ids of the stalled jobs that run again.
  * @param {any} queue
  * @returns {Promise<string[]>}
  */
@@ -22,6 +34,7 @@ async function recoverStalled(queue) {
   const { ids } = await reporter.call('recoverStalled', { stalledMax });
   const jobs = await Promise.all(ids.map((/** @type {string} */ id) => reporter.job(id)));
   const again = jobs.filter((job) => job && (job.stalledCount <= stalledMax || job.schedulerId !== undefined)).map(({ id }) => id);
+  await failStalled(queue, jobs.filter((job) => job?.deferredError && job.state !== 'active').length);
   return ids.length < RECOVERED_MAX ? again : [...again, ...(await recoverStalled(queue))];
 }
 

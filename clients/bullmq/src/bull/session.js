@@ -28,6 +28,8 @@ class Session {
     this.#redis = redis;
     this.backend = this.#open({});
     this.backend.on('error', (/** @type {Error} */ error) => emitSafely(queue, 'error', error));
+    // Programs also end a queue through its client.
+    this.backend.once('close', () => void this.close());
     this.client = standIn(this.backend);
     // Bull's loop waits for this status before it starts. Its calls wait for the server themselves.
     this.bclient = Object.defineProperty(standIn(this.backend), 'status', { get: () => (this.backend.closing ? 'end' : 'ready') });
@@ -53,7 +55,7 @@ class Session {
 
   /** The backend for reports on jobs. That of a worker outlasts any outage. @returns {any} */
   get reporter() {
-    return this.#taker?.backend ?? this.backend;
+    return this.#taker && !this.backend.closing ? this.#taker.backend : this.backend;
   }
 
   /** @type {Order['run']} */

@@ -111,7 +111,7 @@ class Taker {
   /** @param {Fields} [take] */
   takeNow(take) {
     // A queue that closes must not wait for a server that is away.
-    return this.fetch((args) => (this.backend.connection.isOpen ? this.backend.call('take', args) : this.#takeUntilStop(args)), take);
+    return this.fetch((args) => (this.backend.connection.isOpen && !this.backend.closing ? this.backend.call('take', args) : this.#takeUntilStop(args)), take);
   }
 
   /** A job that arrives after `stopWaiting` goes back. @param {Fields} take */
@@ -168,6 +168,7 @@ class Taker {
   }
 
   close() {
+    if (this.backend.closing) return;
     void this.stopWaiting();
     // The connection may be gone before the answers to these calls arrive.
     for (const token of this.#taking) this.backend.call('endWait', { token, givesBack: true }).catch(ignore);
