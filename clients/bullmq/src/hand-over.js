@@ -93,6 +93,11 @@ class HandOver {
     this.#backend.call('release', { id, token, untouched: true }).catch(() => undefined);
   }
 
+  /** No handler will get the queued jobs, so `close` must give them back. */
+  abandon() {
+    for (const job of this.#queued.values()) job.freshUntil = 0;
+  }
+
   /** The backend closes. BullMQ has announced the queued jobs as active, and still calls their handlers, as it does on Redis. */
   close() {
     for (const job of [...this.#queued.values()]) {

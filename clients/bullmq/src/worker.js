@@ -165,6 +165,10 @@ class WorkerBackend extends Getters {
     this.#handOver.giveBack({ id, token });
   }
 
+  abandonQueued() {
+    this.#handOver.abandon();
+  }
+
   close(force) {
     // The connection may be gone before the answers to these calls arrive.
     for (const { token } of this.closing ? [] : this.#taking) {

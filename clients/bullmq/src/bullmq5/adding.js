@@ -1,7 +1,7 @@
 'use strict';
 // Adds jobs: one, many, or flows.
 const { override } = require('../adapter');
-const { backendOf, delegate, itsQueue } = require('./links');
+const { backendOf, delegateAtOnce, itsQueue } = require('./links');
 const { newJobOf } = require('./shapes');
 
 /** @typedef {import('./links').Fields} Fields */
@@ -31,11 +31,22 @@ function batching(producer) {
   return Object.create(producer, { connection: { value: { client } }, addNode: own('addNode'), addNodes: own('addNodes') });
 }
 
+/**
+ * A program that calls `job.addJob` itself may only name the parent by its key.
+ * @param {any} backend
+ * @param {Fields} json
+ * @param {string} parentKey
+ */
+function withParent(backend, json, parentKey) {
+  const { prefix, queueName, id } = backend.parseNodeKey(parentKey);
+  return { ...json, parentKey, parent: { id, queueKey: `${prefix}:${queueName}` } };
+}
+
 /** @param {import('./links').Library} library */
 function adaptAdding({ FlowProducer, Job, Scripts }) {
-  delegate(Scripts.prototype, itsQueue, {
+  delegateAtOnce(Scripts.prototype, itsQueue, {
     addJob(backend, client, json, options, jobId, parentOptions = {}) {
-      const jobData = newJobOf(json, options);
+      const jobData = newJobOf(json.parent || !parentOptions.parentKey ? json : withParent(backend, json, parentOptions.parentKey), options);
       if (!(client instanceof Batch)) return backend.addJob(jobData, jobId, parentOptions);
       const addToWaitingChildren = Boolean(parentOptions.addToWaitingChildren ?? parentOptions.waitChildrenKey);
       client.entries.push({ jobData, jobId, prefix: backend.prefix, queueName: backend.name, parentKeyOpts: { addToWaitingChildren } });

@@ -7,6 +7,9 @@ const { backendOf, links, whenSet } = require('./links');
 
 /** @typedef {import('./links').Library} Library */
 
+/** Programs compare it to find out what BullMQ can do. With this one, it can do all. */
+const REDIS_VERSION = '7.0.8';
+
 const ignore = () => undefined;
 /** The backends of the stand-ins. @type {WeakMap<object, any>} */
 const lenders = new WeakMap();
@@ -40,7 +43,12 @@ function open({ QueueEvents, Worker }, owner, connection) {
   for (const event of ['ready', 'close']) backend.on(event, () => connection.emit(event));
   const client = standIn(backend);
   lenders.set(client, backend);
-  links.set(connection.client, { backend, client, close: (force) => backend.close(force), disconnect: () => backend.disconnect() });
+  const close = (force = false) => {
+    // The loop of an early worker ends without a look at the jobs that it has gathered.
+    if (!force) backend.abandonQueued();
+    return backend.close(force);
+  };
+  links.set(connection.client, { backend, client, close, disconnect: () => backend.disconnect() });
 }
 
 /**
@@ -53,7 +61,9 @@ function openBlocking(worker, connection) {
   const backend = backendOf(worker);
   const disconnect = () => backend.disconnectBlocking();
   links.set(connection.client, { backend, client: Object.assign(standIn(backend), { disconnect }), close: ignore, disconnect });
-  backend.on('ready', () => connection.emit('ready'));
+  // The socket is shared, and may be open already.
+  const announce = () => connection.emit('ready');
+  backend.waitUntilReady().then(announce).then(() => backend.on('ready', announce), ignore);
   if (worker.childPool) equipPool(worker.childPool, firstOptions.get(worker));
 }
 
@@ -66,6 +76,7 @@ function adaptRedisConnection({ RedisConnection }) {
       const link = links.get(this.client);
       if (!link) return original.init.call(this);
       if (!this.closing) this.status = 'ready';
+      this.version = REDIS_VERSION;
       return link.client;
     },
     checkBlockingOptions(...args) {

@@ -1,6 +1,6 @@
 'use strict';
 // The ways in which an attempt ends.
-const { delegate, itsQueue } = require('./links');
+const { delegate, delegateAtOnce, itsQueue } = require('./links');
 const { nextOf } = require('./shapes');
 const { traced } = require('./traced');
 
@@ -49,10 +49,12 @@ function adaptEarlyFailure(library) {
 /** @param {Library} library */
 function adaptEndings(library) {
   if (library.Job.prototype.saveStacktrace) adaptEarlyFailure(library);
-  delegate(library.Scripts.prototype, itsQueue, {
+  delegateAtOnce(library.Scripts.prototype, itsQueue, {
     // The job passes the result of these two on to `moveToFinished`.
     moveToCompletedArgs: (backend, job, json, ...rest) => ({ send: () => backend.moveToCompleted(job, JSON.parse(json ?? 'null'), ...rest) }),
     moveToFailedArgs: (backend, ...args) => ({ send: () => backend.moveToFailed(...args) }),
+  });
+  delegate(library.Scripts.prototype, itsQueue, {
     async moveToFinished(_backend, _id, report) {
       const { result, finishedOn } = await report.send();
       // The job reads its time from this place.

@@ -1,6 +1,6 @@
 'use strict';
 // Reads and publishes the events of a queue.
-const { delegate, itself } = require('./links');
+const { delegate, delegateAtOnce, itself } = require('./links');
 
 /** @typedef {[id: string, fields: string[]]} Entry */
 
@@ -34,7 +34,7 @@ function sourceOf(backend, { lastEventId, blockingTimeout }) {
 
 /** @param {import('./links').Library} library */
 function adaptEvents({ QueueEvents, QueueEventsProducer }) {
-  delegate(QueueEvents.prototype, itself, {
+  delegateAtOnce(QueueEvents.prototype, itself, {
     async run(backend) {
       if (this.running) throw new Error('Queue Events is already running.');
       this.running = true;
@@ -53,4 +53,4 @@ function adaptEvents({ QueueEvents, QueueEventsProducer }) {
   });
 }
 
-module.exports = { adaptEvents };
+module.exports = { adaptEvents, withDebounced };

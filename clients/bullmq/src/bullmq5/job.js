@@ -61,7 +61,7 @@ function adaptJob(library) {
       const job = id && (await backendOf(queue).getJobData(id));
       return job ? this.fromJSON(queue, rawOf(job), id) : undefined;
     },
-    addJobLog: (queue, id, line, keep) => backendOf(queue).addLog(id, line, keep),
+    addJobLog: (queue, id, line, keep) => queue.client.then(() => backendOf(queue).addLog(id, line, keep)),
   }));
   delegate(Job.prototype, itsQueue, {
     clearLogs(backend, keep) {

@@ -39,13 +39,28 @@ function findBackend(queue) {
  * @param {(self: any) => any} queueOf
  * @param {Record<string, (backend: any, ...args: any[]) => any> & ThisType<any>} methods
  */
-function delegate(prototype, queueOf, methods) {
+function delegateAtOnce(prototype, queueOf, methods) {
   for (const [name, method] of Object.entries(methods)) {
     override(prototype, () => ({
       [name](/** @type {unknown[]} */ ...args) {
         return method.call(this, backendOf(queueOf(this)), ...args);
       },
     }));
+  }
+}
+
+/**
+ * As `delegateAtOnce`, but the methods first wait for the client, as BullMQ's do. Otherwise they would overtake an earlier `add`.
+ * @type {typeof delegateAtOnce}
+ */
+function delegate(prototype, queueOf, methods) {
+  for (const [name, method] of Object.entries(methods)) {
+    delegateAtOnce(prototype, queueOf, {
+      async [name](/** @type {[any, ...unknown[]]} */ ...args) {
+        await queueOf(this).client;
+        return method.apply(this, args);
+      },
+    });
   }
 }
 
@@ -70,4 +85,4 @@ function whenSet(prototype, field, listen) {
   });
 }
 
-module.exports = { backendOf, delegate, itself, itsQueue, links, whenSet };
+module.exports = { backendOf, delegate, delegateAtOnce, itself, itsQueue, links, whenSet };

@@ -1,14 +1,29 @@
 'use strict';
 // The option `repeat`. Each repeatable job is a scheduler of the server, whose id is its key. The library computes keys and times.
 const { override } = require('../adapter');
-const { delegate, itself, itsQueue } = require('./links');
+const { backendOf, delegate, itself, itsQueue } = require('./links');
 const { NO_PATTERN, addRun } = require('./runs');
+const { millisOf } = require('./shapes');
 
 /** @typedef {import('./links').Library} Library */
 /** @typedef {import('./links').Fields} Fields */
 
 /** Marks the options of a job that a worker has taken, on their way through the library. */
 const FOLLOWS = Symbol('follows');
+
+/**
+ * The next job of a repeatable job, if it has this time and rhythm. Redis leaves it as it is, so a restart keeps its count.
+ * @param {any} repeat
+ * @param {string} key
+ * @param {number} at
+ * @param {Fields} wanted
+ */
+async function scheduledJob(repeat, key, at, { every, pattern, tz, endDate }) {
+  const [scheduler, job] = await Promise.all([backendOf(repeat).scheduler(key), repeat.Job.fromId(repeat, `repeat:${key}:${at}`)]);
+  if (scheduler?.nextAt !== at) return undefined;
+  const { everyMs, timeZone, endAt } = scheduler;
+  return String([everyMs, scheduler.pattern, timeZone, endAt]) === String([every, pattern, tz, millisOf(endDate)]) ? job : undefined;
+}
 
 /** @param {Library} library */
 function adaptAdding({ Repeat, Scripts }) {
@@ -25,7 +40,8 @@ function adaptAdding({ Repeat, Scripts }) {
       const key = follows ? /^repeat:(.+):\d+$/s.exec(options.jobId)?.[1] : computedKey;
       if (key === undefined) return undefined;
       const at = isImmediate ? Date.now() : nextMillis + Math.max(options.repeat.offset ?? 0, 0);
-      return addRun(this, { key, at, name, data, follows, options: { ...options, repeat: { ...options.repeat, count } } });
+      const kept = !follows && (await scheduledJob(this, key, at, options.repeat));
+      return kept || addRun(this, { key, at, name, data, follows, options: { ...options, repeat: { ...options.repeat, count } } });
     },
   }));
   // These two only choose the key. `createNextJob` stores it together with the job.

@@ -11,13 +11,30 @@ const { expand, millisOf } = require('./shapes');
 /** In later versions, the scripts of a scheduler also add its job. @param {any} scripts Their prototype, before it is adapted. */
 const addsJobInScript = (scripts) => scripts.addJobScheduler?.length === 7 && scripts.updateJobSchedulerNextMillis?.length === 5;
 
+/**
+ * The id of a job that waits in a paused queue for another pattern. BullMQ 5 replaces it, but the server keeps it, as BullMQ 6 does.
+ * @param {any} backend
+ * @param {string} id
+ * @param {string} pattern
+ */
+async function outdatedJobOf(backend, id, pattern) {
+  const before = await backend.scheduler(id);
+  if (!before || before.pattern === pattern) return undefined;
+  const jobId = `repeat:${id}:${before.nextAt + before.idShiftMs}`;
+  const [isPaused, state] = await Promise.all([backend.hasQueueMetaField('paused'), backend.getState(jobId)]);
+  return isPaused && state === 'waiting' ? jobId : undefined;
+}
+
 /** @param {any} prototype */
 function adaptScripts(prototype) {
   delegate(prototype, itsQueue, {
-    addJobScheduler(backend, id, at, data, template, details, next) {
+    async addJobScheduler(backend, id, at, data, template, details, next) {
       // Some versions only tell the start of an interval through the delay of its first job.
       const startDate = details.startDate ?? (details.every && next.delay > 0 ? next.timestamp + next.delay : undefined);
-      return backend.addJobScheduler(id, at, data, expand(template), { ...details, startDate }, expand(next));
+      const outdated = details.pattern && (await outdatedJobOf(backend, id, details.pattern));
+      const [jobId, delay] = await backend.addJobScheduler(id, at, data, expand(template), { ...details, startDate }, expand(next));
+      if (outdated && outdated !== jobId) await backend.remove(outdated, false);
+      return [jobId, delay];
     },
     updateJobSchedulerNextMillis: (backend, id, at, data, next, jobId) => backend.updateJobSchedulerNextMillis(id, at, data, storable(expand(next)), jobId),
     removeJobScheduler: (backend, id) => backend.removeJobScheduler(id),

@@ -1,7 +1,8 @@
 'use strict';
 // How a worker gets its jobs, and keeps them.
 const { override } = require('../adapter');
-const { backendOf, delegate, itself, itsQueue } = require('./links');
+const clock = require('../clock');
+const { backendOf, delegate, delegateAtOnce, itself, itsQueue } = require('./links');
 const { nextOf } = require('./shapes');
 const { traced } = require('./traced');
 
@@ -40,7 +41,7 @@ function adaptTaking({ Scripts, Worker }) {
       await Promise.all([original.pause.apply(this, args), backendOf(this).disconnectBlocking()]);
     },
   }));
-  delegate(Scripts.prototype, itsQueue, {
+  delegateAtOnce(Scripts.prototype, itsQueue, {
     async moveToActive(backend, turn, token) {
       const taken = turn instanceof Turn ? turn.taken : undefined;
       return nextOf(taken ?? (await backend.moveToActive(token)));
@@ -84,19 +85,31 @@ function adaptProcessing({ UnrecoverableError, Worker }) {
   }));
 }
 
+/** @param {any} worker */
+function stopChecks(worker) {
+  clearTimeout(worker.stalledCheckTimer);
+  worker.stalledCheckStopper?.();
+}
+
 /** @param {Library} library */
 function adaptStalls({ Scripts, Worker }) {
   delegate(Scripts.prototype, itsQueue, { moveStalledJobsToWait: (backend) => backend.moveStalledJobsToWait() });
-  if (!Worker.prototype.notifyFailedJobs) return;
   override(Worker.prototype, (original) => ({
+    async checkConnectionError(...args) {
+      const result = await original.checkConnectionError.apply(this, args);
+      // After a `close` during a check, BullMQ still sets the timer for the next one, which would keep the program alive.
+      if (this.closing) clock.setImmediate(() => stopChecks(this));
+      return result;
+    },
+    startLockExtenderTimer(...args) {
+      if (!this.connection.closing) original.startLockExtenderTimer.apply(this, args);
+    },
+  }));
+  if (!Worker.prototype.notifyFailedJobs) return;
+  override(Worker.prototype, () => ({
     async moveStalledJobsToWait() {
       const ids = await traced(this, 'moveStalledJobsToWait', { 'bullmq.worker.id': this.id }, () => this.scripts.moveStalledJobsToWait());
       for (const id of ids) this.emit('stalled', id, 'active');
-    },
-    async startStalledCheckTimer() {
-      await original.startStalledCheckTimer.call(this);
-      // After a `close` during the check, the timer would keep the program alive.
-      if (this.closing) clearTimeout(this.stalledCheckTimer);
     },
   }));
 }

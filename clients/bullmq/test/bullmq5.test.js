@@ -1,0 +1,174 @@
+'use strict';
+// The features of BullMQ 5, with an early and a late version.
+const assert = require('node:assert/strict');
+const { once } = require('node:events');
+const { describe, test } = require('node:test');
+const { register } = require('..');
+const { PACKAGES, runNext, sceneOf } = require('./bullmq5-support');
+const { eventually, next, url } = require('./support');
+
+register({ url });
+
+const RARELY = `0 0 1 ${((new Date().getMonth() + 6) % 12) + 1} *`;
+const RHYTHMS = [{ every: 1e11 }, { pattern: RARELY, tz: 'Asia/Tokyo' }];
+const ids = (jobs) => jobs.map((job) => job.id);
+const fail = () => Promise.reject(new Error('no'));
+const FEATURES = [];
+/** `needs` is a method of `Queue` that not all versions have. */
+const feature = (title, check, needs = 'add') => FEATURES.push({ title, check, needs });
+
+feature('a job has its result, progress, log and metrics', async ({ queue, worker, events }) => {
+  const handle = async (job) => {
+    await job.updateProgress({ done: 1 });
+    for (const line of ['one', 'two']) await job.log(line);
+    return job.data;
+  };
+  worker(handle, { metrics: { maxDataPoints: 10 } });
+  const added = await queue.add('job', { to: 'ada' }, { keepLogs: 1 });
+  assert.deepEqual(await added.waitUntilFinished(events()), { to: 'ada' });
+  const job = await queue.getJob(added.id);
+  assert.deepEqual([job.progress, job.attemptsMade, job.opts.keepLogs, await job.isCompleted()], [{ done: 1 }, 1, 1, true]);
+  assert.deepEqual(await queue.getJobLogs(job.id), { logs: ['two'], count: 1 });
+  assert.equal((await queue.getMetrics('completed')).meta.count, 1);
+  assert.equal((await queue.getWorkers()).length, 1);
+});
+
+feature('a job is retried with and without a backoff', async ({ queue, worker }) => {
+  await queue.addBulk([undefined, 5].map((backoff) => ({ name: 'job', data: {}, opts: { attempts: 3, backoff } })));
+  const failures = await next(worker(fail), 'failed', 6);
+  assert.equal(failures.filter((job) => job.finishedOn > 0).length, 2);
+  const failed = await queue.getFailed();
+  assert.deepEqual(failed.map((job) => [job.attemptsMade, job.stacktrace.length, job.failedReason]), Array(2).fill([3, 3, 'no']));
+});
+
+feature('the waiting jobs of a paused queue count as paused', async ({ queue }) => {
+  await Promise.all([queue.add('job', {}), queue.add('job', {}), queue.pause()]);
+  assert.deepEqual(await queue.getJobCounts('waiting'), { waiting: 0, paused: 2 });
+  assert.deepEqual([ids(await queue.getWaiting()), await queue.clean(0, 0, 'wait')], [['1', '2'], []]);
+  assert.deepEqual(await queue.clean(-1000, 1, 'paused'), ['1']);
+  await queue.resume();
+  assert.deepEqual(await queue.getJobCounts('waiting'), { waiting: 1, paused: 0 });
+});
+
+feature('calls take effect in their order, also just before close', async ({ queue, worker }) => {
+  const options = { jobId: 'own' };
+  await Promise.all([queue.add('gone', {}, options), queue.remove('own'), queue.add('kept', {}, options), queue.close()]);
+  assert.equal((await worker().getNextJob('token'))?.name, 'kept');
+});
+
+feature('workers that pause and close leave no job behind', async ({ queue, worker }) => {
+  const ran = [];
+  const start = () => worker(async (job) => void ran.push(job.id), { concurrency: 5, drainDelay: 60, lockDuration: 1e6 });
+  const first = start();
+  await once(first, 'drained');
+  await first.pause();
+  const jobs = await queue.addBulk(Array(60).fill({ name: 'job', data: {} }));
+  first.resume();
+  await once(first, 'completed');
+  await first.close();
+  assert.equal(await queue.getActiveCount(), 0);
+  start();
+  await eventually(async () => (await queue.getCompletedCount()) === jobs.length);
+  assert.deepEqual(ran.sort(), ids(jobs).sort());
+});
+
+feature('a parent gets the values of its children, and a child can fail it', async ({ name: queueName, worker, flows, events }) => {
+  const [producer, listener] = [flows(), events()];
+  const add = (child) => producer.add({ name: 'parent', queueName, children: [{ queueName, ...child }] });
+  const [good, bad] = [await add({ name: 'good' }), await add({ name: 'bad', opts: { failParentOnFailure: true } })];
+  assert.equal((await producer.getFlow({ id: good.job.id, queueName })).children[0].job.name, 'good');
+  assert.equal((await good.job.getDependenciesCount()).unprocessed, 1);
+  worker((job) => ({ good: async () => 7, bad: fail, parent: () => job.getChildrenValues() })[job.name]());
+  assert.deepEqual(Object.values(await good.job.waitUntilFinished(listener)), [7]);
+  await assert.rejects(bad.job.waitUntilFinished(listener), /child .* failed/);
+  await assert.rejects(producer.add({ name: 'orphan', queueName, opts: { parent: { id: 'none', queue: `bull:${queueName}` } } }), /Missing key for parent/);
+});
+
+feature('a job that stalls too often fails without another run', async ({ queue, worker }) => {
+  await queue.add('job', {});
+  const job = await worker(null, { maxStalledCount: 0 }).getNextJob('token');
+  await job.extendLock('token', 1);
+  const checker = worker(fail, { stalledInterval: 20, maxStalledCount: 0 });
+  const [[stalled], [, error]] = await Promise.all([once(checker, 'stalled'), once(checker, 'failed')]);
+  assert.deepEqual([stalled, error.message], [job.id, 'job stalled more than allowable limit']);
+});
+
+feature('a worker can hold its queue back', async ({ queue, worker, library }) => {
+  const limited = worker(() => limited.rateLimit(1e6).then(() => Promise.reject(library.Worker.RateLimitError())), { limiter: { max: 5, duration: 1 } });
+  const job = await queue.add('job', {});
+  await eventually(async () => (await queue.getRateLimitTtl()) > 1000 && job.isWaiting());
+});
+
+for (const rhythm of RHYTHMS) {
+  const [kind] = Object.keys(rhythm);
+  feature(`a repeatable job with ${kind} is added once, and goes on until it is removed`, async ({ queue, worker }) => {
+    const add = () => queue.add('report', { to: 'ada' }, { repeat: rhythm, jobId: 'own', attempts: 4 });
+    const [first, again, byHand] = [await add(), await add(), worker()];
+    const listed = await queue.getRepeatableJobs();
+    assert.deepEqual([again.id, listed.map(({ key, name, next }) => [key, name, next])], [first.id, [[first.repeatJobKey, 'report', first.opts.prevMillis]]]);
+    for (const count of [1, 2]) {
+      const { data, opts } = await runNext(queue, byHand);
+      assert.deepEqual([data, opts.attempts, opts.repeat.count, await queue.count()], [{ to: 'ada' }, 4, count, 1]);
+    }
+    assert.deepEqual([await queue.removeRepeatable('report', rhythm), await queue.removeRepeatable('report', rhythm, 'own'), await queue.count()], [false, true, 0]);
+    await add();
+    assert.deepEqual([await queue.count(), await queue.removeRepeatableByKey(listed[0].key), await queue.count()], [1, true, 0]);
+  });
+
+  const checkScheduler = async ({ queue, worker }) => {
+    const upsert = () => queue.upsertJobScheduler('a:b:c:d:e', { ...rhythm, limit: 2 }, { name: 'report', data: { to: 'ada' } });
+    const [first, again, byHand] = [await upsert(), await upsert(), worker()];
+    assert.deepEqual([again.id, (await queue.getJobSchedulers()).map(({ name }) => name)], [first.id, ['report']]);
+    assert.equal((await runNext(queue, byHand)).id, first.id);
+    assert.deepEqual([(await runNext(queue, byHand)).data, await queue.count()], [{ to: 'ada' }, 0]);
+    assert.equal(await queue.removeJobScheduler('a:b:c:d:e'), true);
+  };
+  feature(`a scheduler with ${kind} runs up to its limit`, checkScheduler, 'upsertJobScheduler');
+}
+
+feature('a worker runs a repeatable job up to its limit', async ({ queue, worker }) => {
+  await queue.add('tick', {}, { repeat: { every: 20, limit: 3, immediately: true } });
+  await next(worker(async () => {}), 'completed', 3);
+  assert.equal(await queue.count(), 0);
+});
+
+async function checkDebounce({ queue, events }) {
+  const add = () => queue.add('job', {}, { debounce: { id: 'd' } });
+  assert.deepEqual(ids([await add(), await add()]), ['1', '1']);
+  assert.deepEqual(await next(events(), 'debounced'), [{ jobId: '1', debounceId: 'd' }]);
+  assert.equal(await queue.removeDebounceKey('d'), 1);
+}
+feature('a job is debounced', checkDebounce, 'removeDebounceKey');
+
+for (const useWorkerThreads of [false, true]) {
+  feature(`the queue of a sandbox in a ${useWorkerThreads ? 'thread' : 'process'} is on Steadfast`, async ({ queue, worker, events, from }) => {
+    worker(require.resolve('./bullmq5-processor'), { useWorkerThreads });
+    const job = await queue.add('job', { library: from });
+    assert.equal(await job.waitUntilFinished(events()), 1);
+  });
+}
+
+for (const from of PACKAGES) {
+  describe(from, { concurrency: true }, () => {
+    const library = require(from);
+    for (const { title, check } of FEATURES.filter(({ needs }) => library.Queue.prototype[needs])) {
+      test(title, { timeout: 60_000 }, (t) => check({ ...sceneOf(t, library), library, from }));
+    }
+  });
+}
+
+for (const from of [...PACKAGES, 'bullmq']) {
+  test(`${from}: a job that was taken by hand stays active until somebody checks for stalls`, async (t) => {
+    const { queue, worker } = sceneOf(t, require(from));
+    const byHand = worker(null, { stalledInterval: 1 });
+    await queue.add('taken', {});
+    const job = await byHand.getNextJob('token');
+    await job.extendLock('token', 1);
+    await queue.add('later', {}, { delay: 300 });
+    let other;
+    await eventually(async () => (other = await byHand.getNextJob('other')));
+    assert.deepEqual([other.name, await job.getState()], ['later', 'active']);
+    await byHand.startStalledCheckTimer();
+    await eventually(() => job.isWaiting());
+  });
+}
