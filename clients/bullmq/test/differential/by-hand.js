@@ -1,7 +1,7 @@
 'use strict';
 // Workers that only act when a step says so.
 const { setTimeout: sleep } = require('node:timers/promises');
-const { UnrecoverableError, Worker } = require('bullmq');
+const { UnrecoverableError } = require('bullmq');
 const { HOUR } = require('./time');
 
 const errorOf = ({ forGood }) => (forGood ? new UnrecoverableError('never') : new Error('not now'));
@@ -20,10 +20,10 @@ class ByHand {
   #taken = new Map();
   #tokens = 0;
 
-  constructor({ options, factory, queues, errors, profile: { limiter } }) {
+  constructor({ library: { Worker }, options, factory, queues, errors, profile: { limiter } }) {
     for (const name of Object.keys(queues)) {
       // It never waits for a job, and so needs no connection of its own.
-      const worker = new Worker(name, null, { ...options, limiter, lockDuration: HOUR, stalledInterval: 1 }, (...args) => factory(args[0], args[1]));
+      const worker = new Worker(name, null, { ...options, limiter, lockDuration: HOUR, stalledInterval: 1 }, factory && ((...args) => factory(args[0], args[1])));
       this.#workers[name] = worker.on('error', (error) => errors.push(error.message));
     }
   }
@@ -56,11 +56,12 @@ class ByHand {
 
   /** Returns when the job has stalled. Redis needs two checks for that. */
   async endLock({ queueName, id, token }) {
-    const backend = this.#workers[queueName].getBackend();
+    const worker = this.#workers[queueName];
+    const backend = worker.scripts ?? worker.getBackend();
     if ((await backend.extendLock(id, token, 1)) !== 1) return 'no lock';
     for (let checks = 0; checks < 1000; checks++) {
       await sleep(2);
-      const stalled = await backend.moveStalledJobsToWait();
+      const stalled = (await backend.moveStalledJobsToWait()).flat();
       if (stalled.length > 0) return stalled;
     }
     return 'no stall';

@@ -1,6 +1,6 @@
 'use strict';
 // Compares what the two sides show after a step.
-const { KNOWN } = require('./known');
+const { knownOf } = require('./known');
 const { Moment } = require('./moment');
 
 /** Redis has jobs with the same millisecond in the order of their ids, and active ones in the order of taking. */
@@ -47,9 +47,10 @@ function mismatches({ redis, steadfast, profile }, excused = new Set()) {
  */
 function compare(moment) {
   const [known, excused] = [[], new Set()];
+  const listed = knownOf(moment.profile);
   let unknown = mismatches(moment);
   // The order of events only shows once other events are excused, so the differences that pass have a second turn.
-  for (const difference of [...KNOWN, ...KNOWN.filter(({ passes }) => passes)]) {
+  for (const difference of [...listed, ...listed.filter(({ passes }) => passes)]) {
     const own = (unknown.length > 0 && difference.subjects(new Moment(moment))) || [];
     const subjects = own.length === 0 || difference.passes ? own : [...own, ...new Moment(moment).followers()];
     const left = subjects.length > 0 ? mismatches(moment, new Set([...excused, ...subjects])) : unknown;

@@ -1,7 +1,7 @@
 'use strict';
 // Compares BullMQ on Steadfast with BullMQ on Redis (docs/internals/bullmq-compatibility.md#the-test). It exits with 1 after an unlisted difference.
 //
-//   node main.js [--server BINARY] [--from SEED] [--count N] [--profile NAME] [--no-shrink] [--replay SEQUENCE]
+//   node main.js [--server BINARY] [--library PACKAGE] [--from SEED] [--count N] [--profile NAME] [--no-shrink] [--replay SEQUENCE]
 //
 // Without --server, it uses the server at STEADFAST_HTTP_ADDRESS.
 const { parseArgs } = require('node:util');
@@ -13,7 +13,7 @@ const { PROFILES } = require('./profiles');
 const { describe, explain, search } = require('./search');
 
 const text = { type: 'string' };
-const options = { server: text, from: { ...text, default: '0' }, count: { ...text, default: '5000' }, profile: text, replay: text, 'no-shrink': { type: 'boolean' } };
+const options = { server: text, library: text, from: { ...text, default: '0' }, count: { ...text, default: '5000' }, profile: text, replay: text, 'no-shrink': { type: 'boolean' } };
 
 async function replay(backends, sequence) {
   const [{ known, fault }] = await play(backends, [sequence]);
@@ -38,7 +38,7 @@ async function searchAndReport(backends, values) {
 async function main() {
   const { values } = parseArgs({ options });
   const server = values.server && (await startServer(['--headless', '--log-level', 'error'], { program: values.server }));
-  const backends = await openBackends(server?.url ?? url);
+  const backends = await openBackends(server?.url ?? url, values.library);
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => Promise.all([backends.close(), server?.kill()]).then(() => process.exit(1)));
   try {
     process.exitCode = (await (values.replay ? replay(backends, JSON.parse(values.replay)) : searchAndReport(backends, values))) ? 0 : 1;

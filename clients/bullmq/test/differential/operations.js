@@ -21,7 +21,7 @@ async function addFlow(side, { tree }) {
 
 async function read(queue, { state, range, asc }) {
   const jobs = await queue.getJobs([state], ...range, asc);
-  return [jobs.map((job) => job.id), await queue.getCountsPerPriority([0, 1, 2, 5]), await queue.isMaxed(), await queue.count()];
+  return [jobs.map((job) => job.id), await queue.getCountsPerPriority?.([0, 1, 2, 5]), await queue.isMaxed?.(), await queue.count(), await queue.getJobCounts()];
 }
 
 const OPERATIONS = {
@@ -56,7 +56,7 @@ const OPERATIONS = {
 
   pause: onQueue((queue) => queue.pause()),
   resume: onQueue((queue) => queue.resume()),
-  drain: onQueue((queue, { delayed }) => queue.drain(delayed)),
+  drain: onQueue(async (queue, { delayed }) => void (await queue.drain(delayed))),
   clean: onQueue(async (queue, { state, grace = 0, limit = 0 }) => (await queue.clean(grace, limit, state === 'waiting' ? 'wait' : state)).sort()),
   retryJobs: onQueue((queue, { state }) => queue.retryJobs({ state })),
   promoteJobs: onQueue((queue) => queue.promoteJobs()),

@@ -9,6 +9,7 @@ const { profileOf } = require('./profiles');
 const { PATIENCE_MS, Side } = require('./side');
 const { jobsIn } = require('./snapshot');
 const { timeOf } = require('./time');
+const { fit, versionOf } = require('./versions');
 
 class Match {
   /** `known` has the names of the listed differences that have shown. `fault` is the first other one. */
@@ -19,8 +20,8 @@ class Match {
 
   constructor(backends, { profile, steps }, patienceMs) {
     const prefix = `d-${randomUUID()}`;
-    this.steps = steps;
-    this.profile = profileOf(profile);
+    this.steps = fit(steps, backends.redis.library);
+    this.profile = { ...profileOf(profile), ...versionOf(backends.redis.library) };
     this.sides = [backends.redis, backends.steadfast].map((backend) => new Side(backend, this.profile, prefix));
     // Queues with different tags hear of each other a little later.
     this.patienceMs = this.profile.hasTags ? patienceMs : 0;

@@ -1,23 +1,23 @@
 'use strict';
 // Real Workers. They take jobs by themselves, and each handler waits until a step says how it ends.
-const { DelayedError, WaitingChildrenError, WaitingError, Worker } = require('bullmq');
 const { ByHand, errorOf } = require('./by-hand');
 const { HOUR } = require('./time');
 
 const HANDLERS = {
   complete: async (job) => `of ${job.id}`,
   fail: (_, step) => Promise.reject(errorOf(step)),
-  postpone: (job) => job.moveToDelayed(Date.now() + HOUR, job.token).then(() => Promise.reject(new DelayedError())),
-  release: (job) => job.moveToWait(job.token).then(() => Promise.reject(new WaitingError())),
-  awaitChildren: async (job) => ((await job.moveToWaitingChildren(job.token)) ? Promise.reject(new WaitingChildrenError()) : 'childless'),
+  postpone: (job, _, { DelayedError }) => job.moveToDelayed(Date.now() + HOUR, job.token).then(() => Promise.reject(new DelayedError())),
+  release: (job, _, { WaitingError }) => job.moveToWait(job.token).then(() => Promise.reject(new WaitingError())),
+  awaitChildren: async (job, _, { WaitingChildrenError }) => ((await job.moveToWaitingChildren(job.token)) ? Promise.reject(new WaitingChildrenError()) : 'childless'),
 };
 
 /** It also says when it is done with a job that is neither completed nor failed. */
-class TellingWorker extends Worker {
-  processJob(job, ...rest) {
-    return super.processJob(job, ...rest).finally(() => job.onDone?.());
-  }
-}
+const telling = (Worker) =>
+  class extends Worker {
+    processJob(job, ...rest) {
+      return super.processJob(job, ...rest).finally(() => job.onDone?.());
+    }
+  };
 
 class RealWorkers {
   #side;
@@ -33,14 +33,14 @@ class RealWorkers {
   }
 
   #start(name) {
-    const { options, factory, errors, profile, drainDelayOf } = this.#side;
+    const { library, options, factory, errors, profile, drainDelayOf } = this.#side;
     const running = (this.#running[name] = []);
     const handle = async (job) => {
       const step = await new Promise((resolve) => running.push({ job, resolve }));
-      return HANDLERS[step.op](job, step);
+      return HANDLERS[step.op](job, step, library);
     };
     const own = { concurrency: profile.concurrency, drainDelay: drainDelayOf(profile), lockDuration: HOUR, maximumRateLimitDelay: 100, skipStalledCheck: true };
-    this.#workers[name] = new TellingWorker(name, handle, { ...options, ...own }, factory).on('error', (error) => errors.push(error.message));
+    this.#workers[name] = new (telling(library.Worker))(name, handle, { ...options, ...own }, factory).on('error', (error) => errors.push(error.message));
   }
 
   report({ queue, id }, step) {
@@ -69,7 +69,7 @@ class RealWorkers {
     for (const [name, running] of Object.entries(this.#running)) {
       const [queue, { waiting, prioritized }] = [this.#side.queues[name], lists[name]];
       if (running.length >= this.#side.profile.concurrency || waiting.length + prioritized.length === 0) continue;
-      const [isPaused, isMaxed, limit, limitedMs] = await Promise.all([queue.isPaused(), queue.isMaxed(), queue.getGlobalRateLimit(), queue.getRateLimitTtl()]);
+      const [isPaused, isMaxed, limit, limitedMs] = await Promise.all([queue.isPaused(), queue.isMaxed?.(), queue.getGlobalRateLimit?.(), queue.getRateLimitTtl()]);
       if (!isPaused && !isMaxed && !(limit && limitedMs > 0)) return false;
     }
     return true;

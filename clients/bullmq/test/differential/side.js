@@ -1,11 +1,12 @@
 'use strict';
 // BullMQ's objects for one sequence on one backend.
 const { setTimeout: sleep } = require('node:timers/promises');
-const { FlowProducer, Queue, array2obj } = require('bullmq');
+const { array2obj } = require('bullmq');
 const { ByHand } = require('./by-hand');
 const { OPERATIONS } = require('./operations');
 const { RealWorkers } = require('./real-workers');
 const { snapshot } = require('./snapshot');
+const { earlyEvent } = require('./versions');
 
 /** Workers that are not quiet by then never will be. */
 const PATIENCE_MS = 30_000;
@@ -20,6 +21,7 @@ class Side {
 
   /** `backend` is one of backends.js. */
   constructor(backend, profile, prefix) {
+    const { FlowProducer, Queue } = backend.library;
     Object.assign(this, backend, { profile, options: { connection: backend.connection, prefix, skipVersionCheck: true } });
     this.queues = Object.fromEntries(profile.queues.map((name) => [name, new Queue(name, this.options, this.factory)]));
     this.flows = profile.weights.flow && new FlowProducer(this.options, this.factory);
@@ -28,7 +30,7 @@ class Side {
 
   /** The queues have written their settings by then. */
   ready() {
-    return Promise.all(Object.values(this.queues).map((queue) => queue.queueMetaInitialized));
+    return Promise.all(Object.values(this.queues).map((queue) => queue.queueMetaInitialized ?? queue.waitUntilReady().then(() => queue.isPaused())));
   }
 
   async perform(step, job) {
@@ -62,7 +64,7 @@ class Side {
       for (const [id, fields] of await this.eventsAfter(this.queues[name], this.#lastEvents[name] ?? '0-0')) {
         const event = { queue: name, ...array2obj(fields) };
         if (this.profile.hasRealClock) delete event.delay;
-        this.#events.push(event);
+        this.#events.push(this.profile.isEarly ? earlyEvent(event) : event);
         this.#lastEvents[name] = id;
       }
     }

@@ -22,23 +22,25 @@ async function describeJob(job, state, { profile, parents }) {
 /** The jobs of a queue, and their ids by state. A list is only read if its count is not 0. */
 async function readJobs(queue, side) {
   const counts = await queue.getJobCounts(...STATES);
-  const lists = await Promise.all(STATES.map((state) => (counts[state] > 0 ? queue.getRanges([state], 0, -1, true) : [])));
+  // BullMQ 5 has the waiting jobs of a paused queue under another name.
+  const typeOf = (state) => (state === 'waiting' && counts.paused > 0 ? 'paused' : state);
+  const lists = await Promise.all(STATES.map(typeOf).map((state) => (counts[state] > 0 ? queue.getRanges([state], 0, -1, true) : [])));
   const read = async (state, id) => {
     const job = await queue.getJob(id);
     return job ? describeJob(job, state, side) : { queue: queue.name, id, state, isMissing: true };
   };
   const jobs = await Promise.all(STATES.flatMap((state, index) => lists[index].map((id) => read(state, id))));
-  const miscounted = STATES.filter((state, index) => counts[state] !== lists[index].length);
+  const miscounted = STATES.filter((state, index) => counts[typeOf(state)] !== lists[index].length);
   return { jobs, miscounted, lists: Object.fromEntries(STATES.map((state, index) => [state, lists[index]])) };
 }
 
 /** What else the profile can change, by subject. */
 async function readSettings(queue, { weights }) {
-  const holder = async (id) => [`deduplication ${id}`, (await queue.getDeduplicationJobId(id)) ?? undefined];
+  const holder = async (id) => [`deduplication ${id}`, (await queue.getDeduplicationJobId?.(id)) ?? undefined];
   const [paused, holders, schedulers, limitedMs] = await Promise.all([
     (weights.pause || weights.obliterate) && queue.isPaused(),
     weights.addOnce ? Promise.all(['d', 'e'].map(holder)) : [],
-    weights.upsert ? queue.getJobSchedulers() : [],
+    weights.upsert && queue.getJobSchedulers ? queue.getJobSchedulers() : [],
     weights.limitRate && queue.getRateLimitTtl(),
   ]);
   const scheduler = ({ key, next, iterationCount, limit, every, pattern, startDate, endDate }) => [`scheduler ${key}`, { next, iterationCount, limit, every, pattern, startDate, endDate }];

@@ -6,7 +6,7 @@ const { join } = require('node:path');
 const { after, before, test } = require('node:test');
 const { openBackends } = require('../differential/backends');
 const { TURNS } = require('../differential/generate');
-const { KNOWN } = require('../differential/known');
+const { KNOWN, knownOf } = require('../differential/known');
 const { EXAMPLES } = require('../differential/known/examples');
 const { play } = require('../differential/play');
 const { describe, explain, search } = require('../differential/search');
@@ -23,10 +23,21 @@ test('random sequences only differ in the listed ways', async () => {
   assert.ok(compared > 15 * count, `only ${compared} steps were compared`);
 });
 
+for (const library of ['bullmq5', 'bullmq5early']) {
+  test(`${library}: random sequences only differ in the listed ways`, async (t) => {
+    const own = await openBackends(url, library);
+    t.after(() => own.close());
+    const { compared, faults } = await search(own, { from: 0, count: TURNS.length });
+    assert.ok(faults.size === 0, [...faults.values()].map(({ sequence, fault }) => describe(sequence, fault)).join('\n'));
+    assert.ok(compared > 10 * TURNS.length, `only ${compared} steps were compared`);
+  });
+}
+
 test('the page lists just the differences that the test knows, and each of them exists', async () => {
   const page = readFileSync(join(__dirname, '../../../../docs/migrate/bullmq-differences.md'), 'utf8');
   const names = KNOWN.map(({ name }) => name).sort();
-  assert.deepEqual([...page.matchAll(/^\| `([a-z-]+)` \|/gm)].map(([, name]) => name).sort(), names);
+  const ofAllVersions = knownOf({ isFive: true, isEarly: true }).map(({ name }) => name).sort();
+  assert.deepEqual([...page.matchAll(/^\| `([a-z5-]+)` \|/gm)].map(([, name]) => name).sort(), ofAllVersions);
   const outcomes = await play(backends, names.map((name) => EXAMPLES[name]));
   assert.deepEqual(outcomes.map(({ known, fault }, index) => fault ?? (known.includes(names[index]) ? names[index] : known)), names);
 });
