@@ -1,8 +1,9 @@
 'use strict';
 // Turns a scheduler of BullMQ, or a repeatable job of BullMQ 5 or Bull, into a scheduler of the protocol. It has no I/O.
-const { getNextMillis } = require('bullmq');
+const { createHash } = require('node:crypto');
+const { createRequire } = require('node:module');
 const { rulesOf, text, whole } = require('../convert');
-const { dataOf, lasting, optionsOf } = require('./translate');
+const { dataOf, dueAtOf, lasting, optionsOf } = require('./translate');
 
 /** @typedef {import('./redis-queue').Stored} Stored */
 /** @typedef {import('./translate').Fields} Fields */
@@ -19,6 +20,35 @@ const { dataOf, lasting, optionsOf } = require('./translate');
 
 /** BullMQ 5 makes the key of a repeatable job with MD5, or with another hash function of the program's choice. */
 const HASHED_KEY = /^[\da-f]{32,}$/;
+/** Bull and early versions of BullMQ 5 join the name, the job id, the end, perhaps the zone, and the pattern or interval. */
+const JOINED_KEY = /:.*:\d*:(.*:)?(\d+|.* .*)$/s;
+
+/**
+ * The next time of a pattern, as the installed library computes it.
+ * @param {number} from
+ * @param {Fields} repeat
+ * @returns {number | undefined}
+ */
+function getNextMillis(from, repeat) {
+  try {
+    return require('bullmq').getNextMillis(from, repeat);
+  } catch (error) {
+    if (/** @type {Fields} */ (error).code !== 'MODULE_NOT_FOUND') throw error;
+  }
+  const parser = createRequire(require.resolve('bull'))('cron-parser');
+  const times = parser.parseExpression(repeat.pattern, { ...repeat, currentDate: new Date(Math.max(from, repeat.startDate ?? 0)) });
+  return times.hasNext() ? times.next().getTime() : undefined;
+}
+
+/**
+ * Whether a scheduler on Steadfast can be the new form of a repeatable job. Another repeatable job, which may only differ in its job
+ * id, is none. But a later BullMQ 5 hashes the key of an earlier one.
+ * @param {string} id
+ * @param {string} key
+ */
+function mayReplace(id, key) {
+  return HASHED_KEY.test(id) ? id === createHash('md5').update(key).digest('hex') : !JOINED_KEY.test(id);
+}
 
 /** @param {string | number | undefined} date */
 const millisOf = (date) => (date ? new Date(/^\d+$/.test(String(date)) ? Number(date) : date).getTime() : undefined);
@@ -43,6 +73,16 @@ function schedulerOf({ id, fields }, times) {
 const timeOf = ({ id }) => Number(id.slice(id.lastIndexOf(':') + 1));
 
 /**
+ * Whether the job of an interval is due `offset` after the time in its id. Later versions have the offset in that time.
+ * @param {Stored} job
+ * @param {number} every
+ * @param {number} offset
+ */
+function lacksOffset(job, every, offset) {
+  return timeOf(job) % every === 0 && !(job.state === 'delayed' && dueAtOf(job) < timeOf(job) + offset / 2);
+}
+
+/**
  * A repeatable job has no template: each job hands its data and options on to the next one. Only a scheduler has the count `ic`
  * from its beginning. A repeatable job gets one when it runs, and then only its key tells it apart.
  * @param {string} id
@@ -54,15 +94,15 @@ function scheduleOf(id, hash, next) {
   const isLegacy = hash.ic === undefined || (HASHED_KEY.test(id) && hash.opts === undefined);
   const { attempts, ...ofJob } = optionsOf(next.fields.opts);
   const inherited = { ...lasting(ofJob, 'jobId', 'delay', 'timestamp'), ...(attempts && { attempts }) };
-  const { cron, pattern = cron, every, tz, utc, limit, count = 1, offset, startDate, endDate } = { ...hash, ...ofJob.repeat };
+  const { cron, pattern = cron, every, tz, utc, limit, count = 1, offset, startDate, endDate, key, jobId } = { ...hash, ...ofJob.repeat };
   const rhythm = every ? { every: whole(Number(every)) } : { pattern, tz: tz || undefined, utc, startDate: millisOf(startDate) };
   return {
     id: text(id),
     name: text((isLegacy ? next.fields.name : hash.name) ?? ''),
     data: dataOf((isLegacy ? undefined : hash.data) ?? next.fields.data),
     options: hash.opts ? optionsOf(hash.opts) : inherited,
-    repeat: { ...rhythm, endDate: millisOf(endDate), limit: limit ? Number(limit) - count + 1 : undefined },
-    at: timeOf(next) + (hash.ic === undefined && every ? whole(offset) : 0),
+    repeat: { ...rhythm, cron, key, jobId, endDate: millisOf(endDate), limit: limit ? Number(limit) - count + 1 : undefined },
+    at: timeOf(next) + (every && lacksOffset(next, Number(every), whole(offset)) ? whole(offset) : 0),
     isLegacy,
   };
 }
@@ -73,7 +113,7 @@ function scheduleOf(id, hash, next) {
  */
 function isStandard({ repeat }) {
   try {
-    getNextMillis(Date.now(), { ...repeat, endDate: undefined });
+    if (!repeat.every) getNextMillis(Date.now(), { ...repeat, endDate: undefined });
     return true;
   } catch {
     return false;
@@ -106,4 +146,4 @@ function upsertOf({ id, name, data, options, repeat, at }) {
   return { args, job: { fields: { ...rulesOf(options), name }, data } };
 }
 
-module.exports = { isStandard, rest, scheduleOf, schedulerOf, timeOf, upsertOf };
+module.exports = { isStandard, mayReplace, rest, scheduleOf, schedulerOf, timeOf, upsertOf };

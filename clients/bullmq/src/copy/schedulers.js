@@ -5,7 +5,7 @@ const { isDeepStrictEqual } = require('node:util');
 const { withJson } = require('../convert');
 const { CannotCopy } = require('./findings');
 const { hasEnded } = require('./redis-queue');
-const { isStandard, rest, scheduleOf, schedulerOf, timeOf, upsertOf } = require('./schedule');
+const { isStandard, mayReplace, rest, scheduleOf, schedulerOf, timeOf, upsertOf } = require('./schedule');
 const { isRefusal } = require('./target');
 const { priorityOf } = require('./translate');
 
@@ -147,7 +147,7 @@ class Schedulers {
    * @param {Fields} ours
    */
   #takeTwin(ours) {
-    const twin = this.#newOnes.find((it) => !this.#twins.has(it.id) && areTwins(ours, it));
+    const twin = this.#newOnes.find((it) => !this.#twins.has(it.id) && mayReplace(it.id, ours.id) && areTwins(ours, it));
     if (twin) this.#twins.add(twin.id);
     return twin;
   }
@@ -220,7 +220,7 @@ class Schedulers {
     findings.counts.schedulers++;
     if (!isStandard(schedule)) findings.note(this.queue, 'the workers need a `repeatStrategy` for the patterns of these schedulers', schedule.id);
     if (!schedule.isLegacy) return;
-    const advice = 'Upsert it with this id; if you choose another, run the command again.';
+    const advice = 'The same program goes on with it. For BullMQ 6, upsert it with this id; if you choose another, run the command again.';
     findings.note(this.queue, `The repeatable job ${JSON.stringify(schedule.name)} becomes the scheduler ${schedule.id}. ${advice}`);
   }
 }

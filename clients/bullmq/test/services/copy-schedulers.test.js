@@ -55,7 +55,7 @@ for (const [library, add] of Object.entries(REPEATABLES)) {
     await new Promise((resolve) => (library === 'Bull' ? bull().process('nightly', async () => resolve()) : v5.worker(async () => resolve())));
     const { said } = await copy();
     const [{ key, template }] = await queue.getJobSchedulers();
-    assert.ok(said.includes(`The repeatable job "nightly" becomes the scheduler ${key}. Upsert it with this id;`), said);
+    assert.ok(said.includes(`The repeatable job "nightly" becomes the scheduler ${key}. The same program goes on with it.`), said);
     assert.deepEqual([template.data, template.opts.attempts], [{ customer: 7 }, 5]);
   });
 
