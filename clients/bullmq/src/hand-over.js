@@ -93,6 +93,13 @@ class HandOver {
     this.#backend.call('release', { id, token, untouched: true }).catch(() => undefined);
   }
 
+  /** BullMQ has dropped a queued job after an error. It stalls, as on Redis. @param {string} token */
+  drop(token) {
+    const job = this.#queued.get(token);
+    this.#queued.delete(token);
+    if (job) this.#report(job);
+  }
+
   /** No handler will get the queued jobs, so `close` must give them back. */
   abandon() {
     for (const job of this.#queued.values()) job.freshUntil = 0;

@@ -165,6 +165,10 @@ class WorkerBackend extends Getters {
     this.#handOver.giveBack({ id, token });
   }
 
+  dropQueued(token) {
+    this.#handOver.drop(token);
+  }
+
   abandonQueued() {
     this.#handOver.abandon();
   }

@@ -31,8 +31,10 @@ function adaptScripts(prototype) {
     async addJobScheduler(backend, id, at, data, template, details, next) {
       // Some versions only tell the start of an interval through the delay of its first job.
       const startDate = details.startDate ?? (details.every && next.delay > 0 ? next.timestamp + next.delay : undefined);
+      // Those also compute a new offset at each upsert, which would shift the times.
+      const offset = details.every && at ? undefined : details.offset;
       const outdated = details.pattern && (await outdatedJobOf(backend, id, details.pattern));
-      const [jobId, delay] = await backend.addJobScheduler(id, at, data, expand(template), { ...details, startDate }, expand(next));
+      const [jobId, delay] = await backend.addJobScheduler(id, at, data, expand(template), { ...details, startDate, offset }, expand(next));
       if (outdated && outdated !== jobId) await backend.remove(outdated, false);
       return [jobId, delay];
     },

@@ -37,6 +37,12 @@ function adaptTaking({ Scripts, Worker }) {
       turn.taken = await backend.moveToActive(turn.token);
       return 0;
     },
+    async nextJobFromJobData(raw, id, token) {
+      const job = await original.nextJobFromJobData.call(this, raw, id, token);
+      // It could not add the next job of a scheduler.
+      if (raw && !job) backendOf(this).dropQueued(token);
+      return job;
+    },
     async pause(...args) {
       await Promise.all([original.pause.apply(this, args), backendOf(this).disconnectBlocking()]);
     },
