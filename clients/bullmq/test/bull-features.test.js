@@ -104,6 +104,19 @@ test('a job stalls once, and then fails', async (t) => {
   assert.deepEqual([ids(await stalled), job.failedReason, job.attemptsMade], [['1'], 'job stalled more than allowable limit', 0]);
 });
 
+test('a job whose lock has ended behind a blocking handler runs once', async (t) => {
+  const queue = opener(t)({ settings: { lockDuration: 1000, stalledInterval: 100, retryProcessDelay: 1, maxStalledCount: 100 } });
+  await queue.addBulk([{}, {}, {}, {}]);
+  const [first, runs] = [[], []];
+  queue.process(2, (job, done) => {
+    if (first.length < 2) return void (first.push(done) === 2 && first.forEach((end) => end()));
+    if (runs.push(job.id) === 1) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1200);
+    done();
+  });
+  await eventually(async () => (await queue.getCompletedCount()) === 4);
+  assert.deepEqual(runs.filter((id) => id === '4'), ['4']);
+});
+
 test('one queue at a time has the lock of a job', async (t) => {
   const open = opener(t);
   const mine = await open().add({});

@@ -21,9 +21,9 @@ async function moveToCompleted(job, json, remove, ignoresLock, notFetch) {
   const session = sessionOf(queue);
   const fields = { id: text(job.id), keep: keepOf(remove), metricsMinutes: metricsMinutesOf(queue.metrics) };
   /** @param {object} [next] */
-  const complete = (next) => session.locks.end(fields.id, ignoresLock, (token) => session.reporter.call('complete', withJson({ ...fields, token, next }, 'result', json)));
+  const complete = (next) => session.locks.end(fields.id, ignoresLock, (token) => session.reporter.call('complete', withJson({ token, next, ...fields }, 'result', json)));
   try {
-    if (!(notFetch || queue.paused || queue.closing || queue.limiter)) return (await session.taker().fetch(complete)) ?? 0;
+    if (!(notFetch || queue.paused || queue.closing || queue.limiter)) return (await session.taker().takeWith(complete)) ?? 0;
     await complete();
     return 0;
   } catch (/** @type {any} */ error) {

@@ -27,7 +27,7 @@ const groupOf = (id) => /[^:]*$/.exec(text(id))?.[0] || ':';
 function bullRulesOf(options) {
   const { lifo, attempts, backoff, removeOnComplete, removeOnFail, then } = options;
   const rules = rulesOf({ lifo, attempts, removeOnComplete, removeOnFail, then, backoff: backoff?.type ? { type: backoff.type, delay: backoff.delay } : backoff });
-  return { ...rules, priority: priorityOf(options), options };
+  return Object.assign(rules, { priority: priorityOf(options), options });
 }
 
 /** The JSON of a new job. @param {any} job Bull's. */

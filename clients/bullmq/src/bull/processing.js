@@ -66,6 +66,10 @@ const loop = (original) => ({
     const taken = await sessionOf(this).taker().takeNext();
     return taken && this.nextJobFromJobData(...taken);
   },
+  processJob(job, notFetch) {
+    const run = () => original.processJob.call(this, job, notFetch);
+    return job ? sessionOf(this).taker().gate.pass(job.id, run) : run();
+  },
   processJobs(index, resolve, job) {
     original.processJobs.call(this, index, resolve, unlessStopped(this, job));
   },

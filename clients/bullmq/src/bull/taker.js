@@ -6,6 +6,7 @@ const { isAway } = require('../errors');
 const { HandOver, elapsed } = require('../hand-over');
 const { groupOf, storedJob } = require('./convert');
 const { emitSafely } = require('./events');
+const { Gate } = require('./gate');
 const { GroupWindows } = require('./group-windows');
 
 /** @typedef {import('./convert').Fields} Fields */
@@ -43,15 +44,16 @@ class Taker {
     this.backend = backend;
     this.#locks = locks;
     this.#handOver = new HandOver(backend);
+    this.gate = new Gate(this.#handOver);
   }
 
   /** @returns {Fields} The arguments of a `take`. */
-  #arguments() {
+  #arguments(prefix = '') {
     const { token, settings, limiter, _initializingProcess: hasLoop } = this.#queue;
     const rateLimit = rateLimitOf(limiter);
     return {
       // The server learns by its token that a job has begun.
-      token: hasLoop ? `${token}:${++this.#count}` : token,
+      token: hasLoop ? `${prefix}${token}:${++this.#count}` : token,
       reportsBegin: Boolean(hasLoop),
       lockMs: whole(settings.lockDuration),
       ...(limiter?.groupKey ? { groupLimits: { rateLimit } } : { rateLimit }),
@@ -62,12 +64,17 @@ class Taker {
     };
   }
 
+  /** Makes a report that takes the next job with it. @param {(take: Fields) => Promise<Fields>} report */
+  takeWith(report) {
+    return this.#fetch(report, this.#arguments(this.gate.id));
+  }
+
   /**
    * Makes a call that may take a job.
    * @param {(take: Fields) => Promise<Fields>} call
    * @returns {Promise<Taken>}
    */
-  async fetch(call, take = this.#arguments()) {
+  async #fetch(call, take = this.#arguments()) {
     const askedAt = elapsed();
     if (take.reportsBegin) this.#taking.add(take.token);
     try {
@@ -77,6 +84,7 @@ class Taker {
       const job = jobs?.[0];
       if (!job || !(await this.#handOver.admit(job.id, take.token, askedAt, this.#isBusy))) return undefined;
       this.#isBusy = true;
+      this.gate.hold(job.id, take.token);
       const diversion = this.#divert(job, take.token);
       if (diversion) return void (await diversion.catch((error) => emitSafely(this.#queue, 'error', error)));
       this.#locks.note(job.id, take.token);
@@ -104,6 +112,7 @@ class Taker {
    * @param {string} token
    */
   async #fail({ id, deferredError: error, stackTraces }, token) {
+    this.gate.pass(id);
     await this.backend.call('fail', { id, token, error, stackTraces, noRetry: true });
     emitSafely(this.#queue, 'failed', await this.#queue.getJobFromId(id), new Error(error), 'active');
   }
@@ -111,7 +120,7 @@ class Taker {
   /** @param {Fields} [take] */
   takeNow(take) {
     // A queue that closes must not wait for a server that is away.
-    return this.fetch((args) => (this.backend.connection.isOpen && !this.backend.closing ? this.backend.call('take', args) : this.#takeUntilStop(args)), take);
+    return this.#fetch((args) => (this.backend.connection.isOpen && !this.backend.closing ? this.backend.call('take', args) : this.#takeUntilStop(args)), take);
   }
 
   /** A job that arrives after `stopWaiting` goes back. @param {Fields} take */
@@ -141,7 +150,7 @@ class Taker {
       const waitMs = clock.isFake() ? FAKE_WAIT_MS : whole(end - elapsed(), WAIT_MAX_MS) || 1;
       const lockWithinMs = this.#isBusy ? BUSY_MS : 0;
       this.#isBusy = false;
-      const taken = await this.fetch((take) => {
+      const taken = await this.#fetch((take) => {
         this.#waiting = take.token;
         return this.#takeUntilStop({ ...take, waitMs, lockWithinMs }).finally(() => (this.#waiting = undefined));
       });
@@ -163,6 +172,7 @@ class Taker {
 
   /** For a job that Bull has got, and will not begin. @param {string} id */
   giveBack(id) {
+    this.gate.pass(id);
     // Otherwise the job comes back when its lock ends.
     this.#locks.end(id, false, (token) => this.backend.call('release', { id, token, untouched: true })).catch(ignore);
   }
