@@ -71,7 +71,7 @@ class Ids {
     const isAlike = other.name === fields.name && isDeepStrictEqual(other.data ?? null, JSON.parse(member.data));
     // Redis may have lost the mark in a crash. A scheduler's job has its time in its id.
     if ((isAlike && other.addedAt === fields.addedAt && !queue.hasOtherSource) || (id.startsWith('repeat:') && other.schedulerId)) return true;
-    if (fields.id.startsWith('redis-') || (isNumber(id) && !isAlike) || !key) {
+    if (fields.id.startsWith('redis-') || (isNumber(id) && !(isAlike && other.options?.jobId)) || !key) {
       fields.id = `${fields.id}-${queue.move}-${fields.addedAt ?? Date.now()}`;
       this.findings.note(queue, 'jobs get longer ids, because other jobs have theirs', fields.id);
       return false;
