@@ -60,6 +60,23 @@ function moveToWait(queue, operation, id) {
   });
 }
 
+/**
+ * Returns -1 if the job is not delayed. Due jobs go first, because on Redis they would be waiting already.
+ * @param {any} queue
+ * @param {string} id
+ */
+async function promote(queue, id) {
+  const backend = backendOf(queue);
+  const now = Date.now();
+  const { dueAt } = await backend.call('describe');
+  /** @type {{ jobs: { id: string, dueAt: number }[] }} */
+  const { jobs } = dueAt <= now ? await backend.call('search', { state: 'delayed', oldestFirst: true, isBrief: true }) : { jobs: [] };
+  // If it is due itself, the program may be promoting all of them, and each call must succeed.
+  const due = jobs.length > 0 && (await backend.job(id))?.dueAt > now ? jobs.filter((job) => job.dueAt <= now) : [];
+  const moves = [...due, { id }].map((job) => moveToWait(queue, 'promote', job.id).catch(onRefusal({ 'job-not-found': -1, 'wrong-state': -1 })));
+  return (await Promise.all(moves)).at(-1);
+}
+
 /** Returns 1, or 0 if the job is missing, -1 if it is locked, and -2 if it has not failed. @param {any} job */
 async function reprocessJob({ queue, id }) {
   const { backend, locks } = sessionOf(queue);
@@ -93,7 +110,7 @@ function adaptChanges({ Queue, Job, scripts }) {
   }));
   override(scripts, () => ({
     reprocessJob: (job) => sessionOf(job.queue).inOrder(() => reprocessJob(job), 'retry'),
-    promote: (queue, id) => moveToWait(queue, 'promote', text(id)).catch(onRefusal({ 'job-not-found': -1, 'wrong-state': -1 })),
+    promote: (queue, id) => sessionOf(queue).inOrder(() => promote(queue, text(id)), 'promote'),
     pause: (queue, isPaused) => sessionOf(queue).events.ahead(() => backendOf(queue).pause(isPaused)),
     retryJobs: (queue) => backendOf(queue).retryFinishedJobs(),
     async updateProgress(job, progress) {
