@@ -49,4 +49,23 @@ function claim(library) {
   return isFirst;
 }
 
-module.exports = { adapts, allowsRedis, claim, openBackend, override, shared };
+/** The server's code, and BullMQ's. */
+const COLLISIONS = ['scheduler-collision', -10];
+const SHIFT_MAX_MS = 32;
+
+/**
+ * Upserts a scheduler for this time, or some milliseconds later if an old job has the id for it.
+ * @param {number} at
+ * @param {(at: number) => Promise<any>} upsert
+ */
+async function atFreeTime(at, upsert) {
+  for (let shiftMs = 0; ; shiftMs++) {
+    try {
+      return await upsert(at + shiftMs);
+    } catch (error) {
+      if (!COLLISIONS.includes(/** @type {any} */ (error).code) || shiftMs === SHIFT_MAX_MS) throw error;
+    }
+  }
+}
+
+module.exports = { adapts, allowsRedis, atFreeTime, claim, openBackend, override, shared };

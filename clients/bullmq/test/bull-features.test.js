@@ -157,6 +157,18 @@ test('a repeatable job that many add has one next job, and each kind of removal 
   }
 });
 
+test('a repeatable job can be removed and added again after its job was promoted', async (t) => {
+  const [queue, repeat] = [opener(t)(), { cron: RARELY }];
+  await (await queue.add({}, { repeat })).promote();
+  queue.process(async () => {});
+  await next(queue, 'completed', 1);
+  await queue.removeRepeatable(repeat);
+  const job = await queue.add({}, { repeat });
+  assert.deepEqual(ids(await queue.getDelayed()), [job.id]);
+  await Promise.all([next(queue, 'completed', 1), job.promote()]);
+  assert.equal(await queue.getDelayedCount(), 1);
+});
+
 test('changes that nobody waits for keep their order, also before a close', async (t) => {
   const open = opener(t);
   const queue = open();

@@ -126,6 +126,29 @@ for (const rhythm of RHYTHMS) {
   feature(`a scheduler with ${kind} runs up to its limit`, checkScheduler, 'upsertJobScheduler');
 }
 
+feature('adding a repeatable job again does not bring a promoted job back', async ({ queue, worker }) => {
+  const add = () => queue.add('report', {}, { repeat: { pattern: RARELY } });
+  await add();
+  await runNext(queue, worker());
+  const following = ids(await queue.getDelayed());
+  await add();
+  assert.deepEqual(ids(await queue.getDelayed()), following);
+});
+
+feature('a repeatable job with an invalid end is refused', async ({ queue }) => {
+  for (const end of [{ limit: NaN }, { endDate: 'soon' }]) await assert.rejects(queue.add('tick', {}, { repeat: { every: 500, ...end } }));
+  assert.deepEqual(await queue.getRepeatableJobs(), []);
+});
+
+test('in an early version, a pattern with `immediately` does not run at each add', async (t) => {
+  const { queue, worker } = sceneOf(t, require('bullmq5early'));
+  const add = () => queue.add('report', {}, { repeat: { pattern: RARELY, immediately: true } });
+  await add();
+  await runNext(queue, worker());
+  await add();
+  assert.deepEqual(await queue.getJobCounts('wait', 'delayed'), { wait: 0, delayed: 1 });
+});
+
 feature('a worker runs a repeatable job up to its limit', async ({ queue, worker }) => {
   await queue.add('tick', {}, { repeat: { every: 20, limit: 3, immediately: true } });
   await next(worker(async () => {}), 'completed', 3);

@@ -1,7 +1,7 @@
 'use strict';
 // A repeatable job is a scheduler whose id is its key. Bull still computes the keys and the times: its methods run on a view of the
 // queue, whose client only hands over what they have computed.
-const { override } = require('../adapter');
+const { atFreeTime, override } = require('../adapter');
 const { text, whole, wholeIfSet, withJson } = require('../convert');
 const { bullRulesOf } = require('./convert');
 const { backendOf, sessionOf } = require('./session');
@@ -24,10 +24,10 @@ const storedOptions = (options) => ({ ...options, repeat: { ...options.repeat, p
  * The arguments of `upsertScheduler`.
  * @param {string} key
  * @param {any} job The first one.
+ * @param {number} at
  */
-function schedulerOf(key, { name, data, opts }) {
-  const { repeat, prevMillis } = opts;
-  const at = whole(prevMillis);
+function schedulerOf(key, { name, data, opts }, at) {
+  const { repeat } = opts;
   const times = repeat.every ? { everyMs: whole(repeat.every) || 1, startAt: at } : { pattern: repeat.cron || '* * * * *', timeZone: repeat.tz || undefined, nextAt: at };
   const endAt = repeat.endDate ? whole(new Date(repeat.endDate).getTime()) : undefined;
   const options = { ...opts, repeat: undefined, prevMillis: undefined, jobId: undefined, delay: undefined, timestamp: undefined };
@@ -43,7 +43,8 @@ function schedulerOf(key, { name, data, opts }) {
 async function start(key, job) {
   const backend = backendOf(job.queue);
   const [exists, same] = await Promise.all([backend.isJobScheduler(key), backend.job(`repeat:${key}:${job.opts.prevMillis}`)]);
-  return (exists && same ? same : await backend.call('upsertScheduler', schedulerOf(key, job))).id;
+  if (exists && same) return same.id;
+  return (await atFreeTime(whole(job.opts.prevMillis), (at) => backend.call('upsertScheduler', schedulerOf(key, job, at)))).id;
 }
 
 /**

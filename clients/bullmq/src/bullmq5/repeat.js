@@ -12,7 +12,7 @@ const { millisOf } = require('./shapes');
 const FOLLOWS = Symbol('follows');
 
 /**
- * The next job of a repeatable job, if it has this time and rhythm. Redis leaves it as it is, so a restart keeps its count.
+ * The job for this time, if the repeatable job has this rhythm. Redis leaves it as it is, so a restart keeps its count and repeats no promoted job.
  * @param {any} repeat
  * @param {string} key
  * @param {number} at
@@ -20,7 +20,7 @@ const FOLLOWS = Symbol('follows');
  */
 async function scheduledJob(repeat, key, at, { every, pattern, tz, endDate }) {
   const [scheduler, job] = await Promise.all([backendOf(repeat).scheduler(key), repeat.Job.fromId(repeat, `repeat:${key}:${at}`)]);
-  if (scheduler?.nextAt !== at) return undefined;
+  if (scheduler?.nextAt === undefined || scheduler.nextAt < at) return undefined;
   const { everyMs, timeZone, endAt } = scheduler;
   return String([everyMs, scheduler.pattern, timeZone, endAt]) === String([every, pattern, tz, millisOf(endDate)]) ? job : undefined;
 }
@@ -39,8 +39,9 @@ function adaptAdding({ Repeat, Scripts }) {
       // Another version may have made the key.
       const key = follows ? /^repeat:(.+):\d+$/s.exec(options.jobId)?.[1] : computedKey;
       if (key === undefined) return undefined;
-      const at = isImmediate ? Date.now() : nextMillis + Math.max(options.repeat.offset ?? 0, 0);
-      const kept = !follows && (await scheduledJob(this, key, at, options.repeat));
+      const scheduledAt = nextMillis + Math.max(options.repeat.offset ?? 0, 0);
+      const kept = !follows && (await scheduledJob(this, key, scheduledAt, options.repeat));
+      const at = isImmediate ? Date.now() : scheduledAt;
       return kept || addRun(this, { key, at, name, data, follows, options: { ...options, repeat: { ...options.repeat, count } } });
     },
   }));

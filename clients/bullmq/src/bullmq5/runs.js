@@ -1,5 +1,6 @@
 'use strict';
 // Adds the next run of a repeatable job, or of a scheduler in a version that does so with several commands. Here it is one call.
+const { atFreeTime } = require('../adapter');
 const { storable } = require('../convert');
 const { Batch } = require('./adding');
 const { backendOf } = require('./links');
@@ -16,9 +17,6 @@ const { millisOf } = require('./shapes');
  * @property {boolean} follows Whether a worker has taken the job before it, whose id is in the options.
  */
 
-const COLLISION = -10;
-/** So many further milliseconds are tried if an old job has the id. */
-const SHIFT_MAX_MS = 32;
 /** The server wants a pattern or an interval, but a `repeatStrategy` needs neither. */
 const NO_PATTERN = 'repeatStrategy';
 const OF_ONE_RUN = ['repeat', 'jobId', 'delay', 'timestamp', 'prevMillis'];
@@ -33,13 +31,13 @@ async function upsert(backend, { key, at, name }, { data, opts }) {
   const { every, pattern, tz, startDate, endDate, limit } = opts.repeat;
   const times = every ? { every, startDate: at } : { pattern: pattern || NO_PATTERN, startDate };
   const template = Object.fromEntries(Object.entries(opts).filter(([option]) => !OF_ONE_RUN.includes(option)));
-  for (let shiftMs = 0; ; shiftMs++) {
-    try {
-      return await backend.addJobScheduler(key, at + shiftMs, data, template, { name, tz, endDate, limit, ...times }, opts);
-    } catch (error) {
-      if (/** @type {Fields} */ (error).code !== COLLISION || shiftMs === SHIFT_MAX_MS) throw error;
-    }
-  }
+  return atFreeTime(at, (time) => backend.addJobScheduler(key, time, data, template, { name, tz, endDate, limit, ...times }, opts));
+}
+
+/** JSON would make `null` of these, and the library would stop after the first job. @param {Fields} repeat */
+function checkEnd({ limit, endDate }) {
+  if (Number.isNaN(limit)) throw new TypeError('The option repeat.limit must be a number, but is NaN');
+  if (endDate && Number.isNaN(new Date(endDate).getTime())) throw new TypeError(`The option repeat.endDate must be a date, but is ${endDate}`);
 }
 
 /**
@@ -49,6 +47,7 @@ async function upsert(backend, { key, at, name }, { data, opts }) {
  */
 async function addRun(owner, run) {
   const { key, at, name, data, options, follows } = run;
+  if (!follows) checkEnd(options.repeat);
   const [backend, timestamp] = [backendOf(owner), Date.now()];
   const repeat = { ...options.repeat, startDate: millisOf(options.repeat.startDate), endDate: millisOf(options.repeat.endDate) };
   const ofRun = { jobId: undefined, delay: Math.max(at - timestamp, 0), timestamp, prevMillis: at, repeatJobKey: key };
