@@ -184,7 +184,7 @@ class QueueMove {
     this.outbox.reportIncomplete();
     await new Changes(queue).report(this.context);
     const [completed, failed] = await Promise.all(['completed', 'failed'].map((state) => queue.redis.zcard(queue.key(state))));
-    if (completed + failed > 0 && !withFinished) findings.note(queue, `${completed} completed and ${failed} failed jobs stay in Redis; --finished copies them`);
+    if (completed + failed > 0 && !withFinished) findings.note(queue, `${completed} completed and ${failed} failed jobs stay in Redis; --finished copies them, unless an earlier run has`);
     if (isDry) return;
     if (await queue.has(PARKED)) findings.note(queue, 'Bull no longer lists or cleans its copied jobs that wait; withdraw them on Steadfast');
     await this.#copyThrottles();

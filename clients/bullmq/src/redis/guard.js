@@ -5,15 +5,13 @@ const { findQueueKey } = require('./keys');
 const { refusal } = require('./refusal');
 
 const IOREDIS = /[\\/]io(?:redis|valkey)[^\\/]*[\\/]built[\\/](?:Redis|redis[\\/]index|cluster[\\/]index|(pipeline))\.js$/i;
-const NODE_REDIS = /[\\/]@redis[\\/]client[\\/]dist[\\/]lib[\\/]client[\\/]commands-queue\.js$/;
-/** Any argument of these may be a key or a pattern. The others have theirs first, and a value may look like a key. */
-const MANY_KEYS = /^(del|unlink|exists|mget|watch|scan|eval\w*|fcall\w*|xread\w*|xinfo|xgroup|memory|object|rename\w*|copy|\w*move|\w*pop\w*|p?subscribe|[sz](union|inter|diff)\w*)$/i;
+const NODE_REDIS = /[\\/]@redis[\\/]client[\\/]dist[\\/]lib[\\/]client[\\/](?:commands-queue|index)\.js$/;
 
 /** @typedef {{ name: string, args: unknown[], promise: Promise<unknown>, reject(error: Error): void }} Command */
 
 /** @param {{ name: string, args: unknown[] }} command */
 function refusalOf({ name, args }) {
-  const target = findQueueKey(MANY_KEYS.test(name) ? args : args.slice(0, 1));
+  const target = findQueueKey(name, args);
   return target && adapts() ? refusal(name, target) : undefined;
 }
 
@@ -42,13 +40,18 @@ function guardPipelines(prototype) {
   };
 }
 
-/** @param {any} prototype */
+/** @param {any} prototype That of the client, or of its queue of commands. */
 function guardNodeRedis(prototype) {
-  const { addCommand } = prototype;
-  prototype.addCommand = function (/** @type {unknown[]} */ words, /** @type {unknown} */ options) {
-    const error = refusalOf({ name: String(words[0]), args: words.slice(1) });
-    return error ? Promise.reject(error) : addCommand.call(this, words, options);
-  };
+  // All but the first take a whole pipeline or transaction.
+  for (const method of ['addCommand', '_executeMulti', '_executePipeline', 'multiExecutor']) {
+    const original = prototype[method];
+    if (!original) continue;
+    prototype[method] = function (/** @type {any[]} */ input, /** @type {unknown[]} */ ...rest) {
+      const commands = method === 'addCommand' ? [input] : input.map(({ args }) => args);
+      const error = commands.map(([name, ...args]) => refusalOf({ name: String(name), args })).find(Boolean);
+      return error ? Promise.reject(error) : original.call(this, input, ...rest);
+    };
+  }
 }
 
 /** @param {NodeJS.Module} module It has just been loaded. */
@@ -62,6 +65,9 @@ function guardRedis({ filename, exports }) {
   else guardCommands(prototype);
 }
 
+/** Whether the program waits for a command, or for the event `ready`. The client itself has one such listener. @param {any} client */
+const isAwaited = (client) => client.offlineQueue.length > 0 || client.rawListeners('ready').filter((/** @type {object} */ it) => 'listener' in it).length > 1;
+
 /**
  * A program may make a client of ioredis only to give it to its queues. That Redis is missing is no error until the program uses it.
  * @param {any} client
@@ -71,7 +77,7 @@ function silenceWhileUnused(client) {
   const { silentEmit } = client;
   client.once('connect', () => (client.silentEmit = silentEmit));
   client.silentEmit = (/** @type {string} */ event, /** @type {unknown[]} */ ...args) =>
-    event === 'error' && client.offlineQueue.length === 0 ? false : silentEmit.call(client, event, ...args);
+    event === 'error' && !isAwaited(client) ? false : silentEmit.call(client, event, ...args);
 }
 
 module.exports = { guardRedis, silenceWhileUnused };

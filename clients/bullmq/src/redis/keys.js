@@ -3,6 +3,10 @@
 
 /** Whatever its name, only a queue has these keys. */
 const WELL_KNOWN = /^(wait|paused|active|delayed|priority|prioritized|waiting-children|completed|failed|stalled|repeat|meta|events|id|\d+)$/;
+/** The further keys of a queue, except those of jobs with a custom id. */
+const FURTHER = /^(\*?$|(repeat|de|limiter|metrics|marker|meta-paused|stalled-check)(:|$))|^\d+:lock$|:(logs|dependencies|processed|unsuccessful)$/;
+/** Any argument of these may be a key or a pattern. The others have theirs first, and a value may look like a key. */
+const MANY_KEYS = /^(del|unlink|exists|mget|watch|scan|eval\w*|fcall\w*|xread\w*|xinfo|xgroup|memory|object|rename\w*|copy|\w*move|\w*pop\w*|p?subscribe|[sz](union|inter|diff)\w*)$/i;
 /** A program may make a queue for each of its users. */
 const QUEUES_MAX = 10_000;
 /** Longer arguments are values. */
@@ -21,31 +25,44 @@ function noteQueue(prefix, name) {
   known.queues.add(`${prefix}:${name}`);
 }
 
-/** From now on, only the keys of the queues that `noteQueue` has got count. */
+/** The program has chosen Redis for a queue, perhaps to drain one of the same name. From now on, no key counts. */
 function noteQueueOnRedis() {
   known.hasQueueOnRedis = true;
 }
 
-/** The part of a key or pattern after the name of its queue. @param {string} key */
-function partOf(key) {
-  for (const { index } of key.matchAll(/[:*]/g)) {
+/**
+ * The part of a key or pattern after the name of its queue. Under other prefixes than `bull`, programs keep their own data, too.
+ * @param {string} key
+ * @param {boolean} isHash A job is a hash.
+ */
+function partOf(key, isHash) {
+  // The name of one queue may begin with that of another.
+  for (const { index } of [...key.matchAll(/[:*]/g)].reverse()) {
     const [head, rest] = [key.slice(0, index), key.slice(index + 1)];
-    if (known.queues.has(head)) return rest;
-    if (!known.prefixes.has(head) || known.hasQueueOnRedis) continue;
+    if (known.queues.has(head)) {
+      const isJob = isHash && !rest.includes(':');
+      return head.startsWith('bull:') || isJob || WELL_KNOWN.test(rest) || FURTHER.test(rest) ? rest : undefined;
+    }
+    if (!known.prefixes.has(head)) continue;
     const [name, part = ''] = rest.split(':');
-    // Programs keep their own data under other prefixes, too.
     const isOfQueue = head === 'bull' ? key.includes('*') || WELL_KNOWN.test(part) : name === '*' && WELL_KNOWN.test(part);
     if (isOfQueue) return key.includes('*') ? '*' : part;
   }
   return undefined;
 }
 
-/** The first of these that is a key of a queue. @param {unknown[]} candidates */
-function findQueueKey(candidates) {
+/**
+ * The first argument of a command that is a key of a queue.
+ * @param {string} command
+ * @param {unknown[]} args
+ */
+function findQueueKey(command, args) {
+  if (known.hasQueueOnRedis) return undefined;
+  const candidates = MANY_KEYS.test(command) ? args : args.slice(0, 1);
   for (const candidate of candidates) {
     const isText = typeof candidate === 'string' || Buffer.isBuffer(candidate);
     const key = isText && candidate.length <= KEY_LENGTH_MAX ? String(candidate) : '';
-    const part = partOf(key);
+    const part = partOf(key, /^h/i.test(command));
     if (part !== undefined) return { key, part };
   }
   return undefined;

@@ -43,7 +43,7 @@ class StandIn extends EventEmitter {
 const refuser =
   (command) =>
   (/** @type {unknown[]} */ ...args) => {
-    const error = refusal(command, findQueueKey(args.flat()));
+    const error = refusal(command, findQueueKey(command, args.flat()));
     if (SYNCHRONOUS.test(command)) throw error;
     const callback = args.at(-1);
     return typeof callback === 'function' ? void process.nextTick(callback, error) : Promise.reject(error);
@@ -60,7 +60,7 @@ function standIn(backend) {
     get(target, name) {
       if (typeof name === 'symbol' || name in target || PROBED.test(name)) return Reflect.get(target, name);
       if (typeof own?.[name] !== 'function') return refuser(name);
-      return (/** @type {unknown[]} */ ...args) => (findQueueKey(args.flat()) ? refuser(name)(...args) : own[name](...args));
+      return (/** @type {unknown[]} */ ...args) => (findQueueKey(name, args.flat()) ? refuser(name)(...args) : own[name](...args));
     },
   });
 }

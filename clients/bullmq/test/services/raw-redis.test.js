@@ -3,6 +3,7 @@
 const assert = require('node:assert/strict');
 const { execFile } = require('node:child_process');
 const { randomUUID } = require('node:crypto');
+const { once } = require('node:events');
 const { after, before, test } = require('node:test');
 const { promisify } = require('node:util');
 const { startRedis, url } = require('../support');
@@ -38,6 +39,8 @@ for (const library of ['bullmq', 'bullmq5']) {
 
     await redis.multi().set('app:user:17', queue.keys.wait).exec();
     assert.deepEqual(await redis.keys('app:*'), ['app:user:17']);
+    await refused(redis.hgetall(queue.toKey('custom')));
+    assert.deepEqual(await redis.mget(queue.toKey('17:profile'), queue.toKey('custom')), [null, null]);
   });
 }
 
@@ -45,6 +48,8 @@ test('both clients refuse the keys of a queue that only another process has open
   const other = await createClient({ socket: { path: server.path } }).connect();
   t.after(() => other.destroy());
   await refused(other.lLen('bull:elsewhere:wait'));
+  await refused(other.multi().set('part', '1').del('bull:elsewhere:wait').exec());
+  assert.equal(await other.get('part'), null);
   await refused(redis.keys('bull:*'));
   assert.equal(await other.set('bulletin:1', 'text'), 'OK');
 });
@@ -56,8 +61,15 @@ test("a queue's client refuses commands, unless the program's own client can tak
   await refused(bull.client.llen(bull.toKey('wait')), /llen .*getJobCounts/);
   await refused(bull.client.set('own', 1), /a Redis client of your own/);
   await refused((await queue.client).hgetall(queue.toKey('1')), /getJob\(/);
-  await (await queue.client).set('own', 2);
-  assert.equal(await redis.get('own'), '2');
+  await (await queue.client).set('own', queue.toKey('1'));
+  assert.equal(await redis.get('own'), queue.toKey('1'));
+});
+
+test('a program that waits for its client hears that Redis is absent', async (t) => {
+  const connection = new Redis(`${server.path}.absent`);
+  const queue = new (require('bullmq5').Queue)(randomUUID(), { connection });
+  t.after(() => queue.close().finally(() => connection.disconnect()));
+  await assert.rejects(once(connection, 'ready'), { code: 'ENOENT' });
 });
 
 test('with STEADFAST_JOBS_ALLOW_REDIS, BullMQ 5 and Bull stay on Redis', async () => {
