@@ -181,7 +181,7 @@ describers! { |r, to, frontend|
 
     api::UpdateTaskQueueConfigRequest => task_queue(&mut to.detail, r);
     own::SaveViewRequest => to.of("SavedView", name!(r.view)).text("query", r.view.as_ref().map_or("", |view| &view.query));
-    own::SetExpectedErrorRequest => to.of("ExpectedError", &expected_id(r)).text("of", &expected_name(r)).text("error", r.key.as_ref().map_or("", |key| &key.error)).text("note", &r.note);
+    own::SetExpectedErrorRequest => to.of("ExpectedError", expected_id(r)).text("of", &expected_name(r)).text("error", r.key.as_ref().map_or("", |key| &key.error)).text("note", &r.note);
     own::DeleteExpectedErrorRequest => to.of("ExpectedError", &r.id);
     own::DeleteSavedViewRequest => to.of("SavedView", &r.name);
 
