@@ -49,8 +49,13 @@ class Side {
       const seen = await snapshot(this);
       // It has taken several calls, and only holds if nothing has happened meanwhile.
       const isQuiet = !this.profile.concurrency || ((await this.workers.isQuiet(seen.lists)) && (await this.#readEvents()) === 0);
-      if (isQuiet || performance.now() > end) return { ...seen, isQuiet, ...this.#outcome() };
+      if (isQuiet || this.#isStuck() || performance.now() > end) return { ...seen, isQuiet, ...this.#outcome() };
     }
+  }
+
+  /** A worker of an early BullMQ 5 leaves a job active if it could not fail it. */
+  #isStuck() {
+    return this.profile.isEarly && this.errors.length > 0;
   }
 
   #outcome() {

@@ -51,7 +51,16 @@ const OF_EARLY = [
   },
   {
     name: 'v5-parent-can-fail',
-    subjects: (it) => it.is('fail', 'complete') && /has pending dependencies\. failed/.test([it.redis.result?.error, ...it.redis.errors]) && [...it.withAncestors([keyOf(it.target)]), 'result', 'errors', 'isQuiet'],
+    subjects(it) {
+      const isActiveParent = it.target?.state === 'active' && it.redis.jobs[keyOf(it.target)]?.children;
+      const isRefused = /has pending dependencies\. failed|Missing lock/.test(JSON.stringify([it.redis.result, it.redis.errors]));
+      return isActiveParent && isRefused && [...it.withAncestors([keyOf(it.target)]), 'result', 'errors', 'isQuiet'];
+    },
+  },
+  {
+    name: 'v5-event-of-waiting-parent',
+    passes: true,
+    subjects: (it) => it.is('awaitChildren') && [`event waiting-children ${keyOf(it.target)}`],
   },
   {
     name: 'v5-change-priority',

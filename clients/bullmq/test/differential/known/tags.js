@@ -15,8 +15,10 @@ module.exports = [
   {
     name: 'refused-child-fails-parent',
     subjects(it) {
+      // An early BullMQ 5 does not show why a job will fail.
+      const isDoomed = (key) => it.profile.isEarly || /was not added: .* has another parent/.test(it.steadfast.jobs[key]?.deferredFailure);
       const isRefused = ({ child, parent, former }) =>
-        it.steadfast.jobs[child] && parentOf(it.steadfast.jobs[child]) === former && /was not added: .* has another parent/.test(it.steadfast.jobs[parent]?.deferredFailure);
+        it.steadfast.jobs[child] && parentOf(it.steadfast.jobs[child]) === former && isDoomed(parent);
       const refused = /cannot be replaced/.test(it.steadfast.result?.error) ? sharedChildren(it).filter(isRefused) : [];
       return refused.flatMap(({ child, parent }) => [parent, `event duplicated ${child}`, 'result']);
     },
