@@ -27,7 +27,9 @@ const OF_FIVE = [
   {
     name: 'v5-retried-child-pends',
     subjects(it) {
-      const retried = it.is('retryJobs') ? it.were(it.step.state) : it.is('retry') && it.profile.isEarly ? [keyOf(it.target)] : [];
+      // After `retryJobs`, Redis still has the child's old result when it fails and is retried again.
+      const keepsOutcome = it.profile.isEarly || it.history.some(({ op }) => op === 'retryJobs');
+      const retried = it.is('retryJobs') ? it.were(it.step.state) : it.is('retry') && keepsOutcome ? [keyOf(it.target)] : [];
       return retried.filter((key) => it.redis.jobs[key]?.parentKey).map((key) => `children ${parentOf(it.redis.jobs[key])}`);
     },
   },
@@ -55,6 +57,14 @@ const OF_EARLY = [
       const isActiveParent = it.target?.state === 'active' && it.redis.jobs[keyOf(it.target)]?.children;
       const isRefused = /has pending dependencies\. failed|Missing lock/.test(JSON.stringify([it.redis.result, it.redis.errors]));
       return isActiveParent && isRefused && [...it.withAncestors([keyOf(it.target)]), 'result', 'errors', 'isQuiet'];
+    },
+  },
+  {
+    name: 'v5-child-fails-active-parent',
+    subjects(it) {
+      const child = it.is('fail') && it.redis.jobs[keyOf(it.target)];
+      const hasOption = JSON.stringify(it.history).includes('failParentOnFailure');
+      return child?.parentKey && hasOption && it.redis.jobs[parentOf(child)]?.state === 'active' && [`children ${parentOf(child)}`];
     },
   },
   {
