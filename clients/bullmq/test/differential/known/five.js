@@ -60,11 +60,11 @@ const OF_EARLY = [
     },
   },
   {
-    name: 'v5-child-fails-active-parent',
+    name: 'v5-failed-child-not-pending',
     subjects(it) {
       const child = it.is('fail') && it.redis.jobs[keyOf(it.target)];
       const hasOption = JSON.stringify(it.history).includes('failParentOnFailure');
-      return child?.parentKey && hasOption && it.redis.jobs[parentOf(child)]?.state === 'active' && [`children ${parentOf(child)}`];
+      return child?.parentKey && hasOption && it.redis.jobs[parentOf(child)]?.state !== 'waiting-children' && [`children ${parentOf(child)}`];
     },
   },
   {
