@@ -102,9 +102,9 @@ pub(super) const KEYS: &[Key] = keys! {
     ["matching.wv.VersionDrainageStatusRefreshInterval"] => drainage.interval:
         "The time between later checks."
     ["system.namespaceMinRetentionLocal"] => limits.retention_min:
-        "The shortest [retention](../operate/retention.md) that a namespace may get. Lower it only for tests."
+        "The shortest [retention](../operate/storage.md) that a namespace may get. Lower it only for tests."
     ["retention.gracePeriod"] => limits.retention_grace:
-        "How long a shorter retention [waits](../operate/retention.md#a-shorter-retention-waits-for-a-day) before it reaches what is stored. With 0, it deletes at once."
+        "How long a shorter retention [waits](../operate/storage.md#a-shorter-retention-waits-for-a-day) before it reaches what is stored. With 0, it deletes at once."
     ["worker.protectedNamespaces"] => limits.protected_namespaces, by set_protected_namespaces:
         "A list of the namespaces that nobody may delete or deprecate."
     ["worker.batcherRPS"] => limits.batch_rate_max:
@@ -126,7 +126,7 @@ pub(super) const KEYS: &[Key] = keys! {
     ["system.enableActivityEagerExecution"] => limits.eager_activities_enabled:
         "A worker may get an activity in the answer to its workflow task."
     ["frontend.keepAliveMaxConnectionAge"] => keep_alive.age_max:
-        "After this time, and up to a fifth more, a client is [asked to connect again](../operate/load-balancer.md#after-a-restart). 0 means never."
+        "After this time, and up to a fifth more, a client is [asked to connect again](cluster.md#rebalancing-connections). 0 means never."
     ["frontend.keepAliveMaxConnectionAgeGrace"] => keep_alive.age_grace:
         "How long gRPC calls may go on after that. 0 is no limit."
     ["frontend.keepAliveTime"] => keep_alive.ping_after:
