@@ -67,7 +67,7 @@ def test_each_protocol_reads_the_same_data(post, get, form):
 @pytest.mark.parametrize("path", [ADD, "/e/any", f"{WORKFLOWS}/refused"])
 def test_a_body_that_cannot_be_read_is_named(post, path):
     for body, headers, cause in [
-        (gzip.compress(b" " * (5 << 20)), GZIP, "unpacked body has more than"),
+        (gzip.compress(b" " * ((17 if path == "/e/any" else 5) << 20)), GZIP, "unpacked body has more than"),
         (gzip.compress(b"{}"), {}, "Content-Encoding: gzip"),
         ('{"name": "Müller"}'.encode("latin-1"), {}, "not UTF-8"),
     ]:

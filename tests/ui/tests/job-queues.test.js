@@ -44,7 +44,7 @@ test('the pages say why each job is where it is', async () => {
   for (const [id, answer] of Object.entries({
     failed: /failed after 1 attempt: ENOSPC: <b>no space<\/b> left.*export\.js:7.*Nord.*opened the file/s,
     again: /attempt 1 of 5 failed.*The next one waits until /s,
-    busy: /The worker exports-2 has had it.*64/s,
+    busy: /64%.*The worker exports-2 has had it/s,
     next: /allows 1 job at a time, and has 1/,
     done: /Completed.*"rows": 12/s,
     parent: /waits for its child resize/,

@@ -49,6 +49,6 @@ test('a refused call says what happened, whether anything changed, and the detai
   const { page, response } = await open('/nexus-endpoints/no-uuid');
   assert.equal(response.status(), 400);
   assert.match(await text(page), /The server cannot accept this\. Nothing was changed or lost/);
-  await page.getByText('Details').click();
+  await page.locator('summary', { hasText: 'Details' }).click();
   assert.match(await text(page, 'pre'), /INVALID_ARGUMENT \(3\).*GetNexusEndpoint 20\d\d-/s);
 });

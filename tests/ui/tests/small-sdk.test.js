@@ -114,7 +114,7 @@ describe('the small SDK', { concurrency: true }, () => {
 
   test('a run waits for a signal, and changed code gets the advice for this SDK', async () => {
     const worker = await startAlone('approval', 'changed');
-    assert.match(await why('changed', /is waiting for the signal approve/), /The wait times out at .*workflow signal .*--name approve/);
+    assert.match(await why('changed', /is waiting for the signal approve/), /The wait times out at .*workflow signal changed approve/);
     await new Promise((resolve) => worker.once('exit', resolve).kill('SIGKILL'));
     startWorker('changed', 'changed');
     await client.handle('changed').signal('approve', true);
