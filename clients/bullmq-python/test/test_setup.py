@@ -96,6 +96,11 @@ async def test_a_wrong_namespace_or_path(bare, server):
         await bare.use(f"http://{server.http_address}/elsewhere").add("n", 1)
 
 
+async def test_a_job_id_can_be_a_number(scene):
+    await scene.queue.add("n", "chosen", {"jobId": "17"})
+    assert [(job.id, job.data) for job in await scene.queue.getJobs(["waiting"])] == [("17", "chosen")]
+
+
 async def test_bad_jobs_are_refused_and_others_go_on(scene):
     queue, circle = scene.queue, []
     circle.append(circle)
@@ -108,7 +113,7 @@ async def test_bad_jobs_are_refused_and_others_go_on(scene):
         assert refusal.value.code == "too-large"
     with pytest.raises(RefusedError, match="bytes"):
         await scene.make(FlowProducer).add({"name": "top", "queueName": scene.name, "children": [{"name": "n", "queueName": scene.name, "data": TOO_LARGE[0]}]})
-    for options, words in (({"jobId": "12"}, "number|integer"), ({"priority": 1 << 30}, "priority")):
+    for options, words in (({"jobId": "x" * 70_000}, "bytes"), ({"priority": 1 << 30}, "priority")):
         with pytest.raises(RefusedError, match=words):
             await queue.add("n", 1, options)
     large = "ü" * (1 << 20)
