@@ -134,6 +134,14 @@ def test_the_socket_closes_if_a_reply_cannot_be_recorded(shop):
             eventually(lambda: send(socket, wire.WORKER_HEARTBEAT, wire.ConnectMessage()), PATIENCE)
 
 
+def test_a_close_has_the_reason_after_which_go_connects_again(shop):
+    with greeted(shop.server) as socket:
+        receive(socket)
+        socket.send("no frame of the protocol")
+        with pytest.raises(ConnectionClosed, match="connect_gateway_closing"):
+            receive(socket)
+
+
 def test_a_reply_counts_on_another_node_than_its_call(cluster, tmp_path):
     one, other = cluster.start(2)
     shop = Shop(one, tmp_path)

@@ -43,6 +43,12 @@ def test_the_server_asks_the_app_for_its_functions(guarded, go_app):
     assert guarded.result(guarded.send("double", n=2)) == 4
 
 
+def test_a_worker_that_connects_again_survives_the_kill_of_an_idle_server(guarded, go_app):
+    guarded.open(go_app, connects=True)
+    guarded.restart()
+    assert guarded.result(guarded.send("double", n=2)) == 4
+
+
 @pytest.mark.parametrize("connects", [False, True])
 def test_runs_survive_kills_of_the_server_and_the_app(guarded, go_app, connects):
     app = guarded.open(go_app, connects)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/inngest/inngestgo"
+	"github.com/inngest/inngestgo/connect"
 	"github.com/inngest/inngestgo/group"
 	"github.com/inngest/inngestgo/pkg/checkpoint"
 	"github.com/inngest/inngestgo/step"
@@ -112,9 +113,14 @@ func main() {
 	define("count", 4, count)
 	define("large", 4, large)
 	if os.Args[1] == "connect" {
-		must(inngestgo.Connect(context.Background(), inngestgo.ConnectOpts{Apps: []inngestgo.Client{client}, InstanceID: new("test")}))
-		note("ready", nil)
-		select {}
+		// The SDK gives up if its connection ends without a close frame (docs/reference/functions.md#the-go-sdk).
+		for {
+			worker := must(inngestgo.Connect(context.Background(), inngestgo.ConnectOpts{Apps: []inngestgo.Client{client}, InstanceID: new("test")}))
+			note("ready", nil)
+			for worker.State() != connect.ConnectionStateClosed {
+				time.Sleep(100 * time.Millisecond)
+			}
+		}
 	}
 	listener := must(net.Listen("tcp", "127.0.0.1:"+os.Args[1]))
 	note("ready", nil)

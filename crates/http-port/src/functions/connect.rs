@@ -21,6 +21,8 @@ use rpc::connections::{ClientConnection, Sender};
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until, timeout};
 use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::protocol::CloseFrame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use uuid::Uuid;
 
 use super::client::{Answer, Body, Client, Refusal, presented, text};
@@ -119,6 +121,7 @@ pub(super) async fn accept(
             // The worker now waits for an answer, so nothing is on its way.
             let mut socket = socket.of_known(rpc::frames::REPORT_RECEIVE_MAX).await;
             let served = serve(&client, greeting, &mut socket, connection.client()).await;
+            let is_final = served.as_ref().is_err_and(|refusal| refusal.status.is_client_error());
             if let Err(Refusal { status, message }) = served {
                 tracing::warn!(
                     namespace = client.namespace,
@@ -135,13 +138,18 @@ pub(super) async fn accept(
                 .await;
             }
             // The worker may have disconnected.
-            let _ = timeout(HANDSHAKE_MAX, socket.close(None)).await;
+            let _ = timeout(HANDSHAKE_MAX, socket.close((!is_final).then(come_back))).await;
         },
     );
     response
         .headers_mut()
         .insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(PROTOCOL));
     response
+}
+
+/// Go's SDK only connects again after a close with a reason that it knows.
+fn come_back() -> CloseFrame {
+    CloseFrame { code: CloseCode::Normal, reason: "connect_gateway_closing".into() }
 }
 
 /// `None` if the worker is gone.
