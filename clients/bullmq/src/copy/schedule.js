@@ -1,7 +1,7 @@
 'use strict';
 // Turns a scheduler of BullMQ, or a repeatable job of BullMQ 5 or Bull, into a scheduler of the protocol. It has no I/O.
 const { createHash } = require('node:crypto');
-const { createRequire } = require('node:module');
+const { getNextMillis } = require('bullmq');
 const { rulesOf, text, whole } = require('../convert');
 const { dataOf, dueAtOf, lasting, optionsOf } = require('./translate');
 
@@ -22,23 +22,6 @@ const { dataOf, dueAtOf, lasting, optionsOf } = require('./translate');
 const HASHED_KEY = /^[\da-f]{32,}$/;
 /** Bull and early versions of BullMQ 5 join the name, the job id, the end, perhaps the zone, and the pattern or interval. */
 const JOINED_KEY = /:.*:\d*:(.*:)?(\d+|.* .*)$/s;
-
-/**
- * The next time of a pattern, as the installed library computes it.
- * @param {number} from
- * @param {Fields} repeat
- * @returns {number | undefined}
- */
-function getNextMillis(from, repeat) {
-  try {
-    return require('bullmq').getNextMillis(from, repeat);
-  } catch (error) {
-    if (/** @type {Fields} */ (error).code !== 'MODULE_NOT_FOUND') throw error;
-  }
-  const parser = createRequire(require.resolve('bull'))('cron-parser');
-  const times = parser.parseExpression(repeat.pattern, { ...repeat, currentDate: new Date(Math.max(from, repeat.startDate ?? 0)) });
-  return times.hasNext() ? times.next().getTime() : undefined;
-}
 
 /**
  * Whether a scheduler on Steadfast can be the new form of a repeatable job. Another repeatable job, which may only differ in its job
