@@ -13,7 +13,7 @@ import { quoted } from './warnings.js';
 
 const METADATA = '__temporal_workflow_metadata';
 const STACK_TRACE = '__stack_trace';
-const ResultType = { answered: 1, failed: 2 };
+export const ResultType = { answered: 1, failed: 2 };
 
 export function answer({ queryType = '', queryArgs }: Query, { run }: Machine): QueryResult {
   try {

@@ -148,6 +148,7 @@ export class Run implements Caller, ScopedRun {
   }
 
   begin(call: Call, method: Method): void {
+    this.calls.noteStack(call, method);
     if (!this.cancellation.admit(call, method)) return;
     if (call instanceof Step) this.fault ??= this.calls.claimName(call);
     call.begin();

@@ -16,7 +16,8 @@ import { Driver, type End } from './driver.js';
 import { formerHolder } from './hand-back.js';
 import type { Host, LoadedRun } from './host.js';
 import { Lease, isLostTask, reportFault } from './lease.js';
-import { cachedRun, replay } from './load.js';
+import { cachedRun, newMachine, replay } from './load.js';
+import { REPLAY_QUERY, answerReplayQuery } from './replay-query.js';
 import { savedOutcomes } from './saved-outcomes.js';
 import { type Tail, isCrash, tailOf } from './tail.js';
 import { type Verdict, judge } from './crashing-function.js';
@@ -69,6 +70,9 @@ export class Task {
     const history = await this.#lease.eventsAfter(0);
     const { fault } = this.#judge(history, tailOf(history));
     if (fault) return failedQuery(fault);
+    if (query.queryType === REPLAY_QUERY) {
+      return answerReplayQuery(newMachine(this.host, this.#lease.execution), history);
+    }
     return this.#answer(query, await replay(this.host, this.#lease.execution, history));
   }
 

@@ -14,6 +14,7 @@ export class Calls {
   #continuation?: Continuation;
   readonly #labels: string[] = [];
   readonly #stepNames = new Set<string>();
+  #stacks?: Map<number, Error>;
 
   get count(): number {
     return this.#labels.length;
@@ -49,6 +50,18 @@ export class Calls {
     return new Fault('DuplicateStep', `two steps have the name "${name}"; ${advice}`);
   }
 
+  /** From now on, a mismatch has the stack of its call. That is too costly for ordinary tasks. */
+  keepStacks(): void {
+    this.#stacks = new Map();
+  }
+
+  noteStack(call: Call, method: (...args: never) => unknown): void {
+    if (!this.#stacks) return;
+    const holder = new Error(call.label);
+    Error.captureStackTrace(holder, method);
+    this.#stacks.set(call.number, holder);
+  }
+
   /** The fault for a call of the history that the code has not made. */
   mismatch(number: number, recorded: string): Fault {
     const waiting = [...this.open.values()].slice(0, 3).map((call) => call.label);
@@ -57,6 +70,8 @@ export class Calls {
     const now = label ? `is now ${label}` : `the code now ${instead} before it`;
     const message = `the workflow's code has changed: call ${number} was ${recorded}, and ${now}`;
     const advice = 'put the change behind ctx.patched, or reset the run';
-    return new Fault('ChangedCode', `${message}; ${advice}`);
+    const fault = new Fault('ChangedCode', `${message}; ${advice}`);
+    if (this.#stacks) fault.stack = this.#stacks.get(Math.min(number, this.count))?.stack ?? '';
+    return fault;
   }
 }
