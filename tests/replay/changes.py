@@ -3,6 +3,7 @@
 A program is a list of operations, which each worker in workers/ interprets as workflow code.
 """
 
+import random
 from dataclasses import dataclass
 from enum import Enum, auto
 
@@ -174,3 +175,22 @@ CHANGES = {
 
 def only(*names):
     return {name: CHANGES[name] for name in names}
+
+
+def random_changes(seed, count):
+    """Random programs, in which one operation is kept, patched, removed, replaced or added."""
+    chance = random.Random(seed)
+    simple = [RESERVE, CHARGE, local("reserve"), local("ship"), timer(), child("Invoice"), LOG]
+
+    def operation():
+        return parallel(*chance.sample(simple, 2)) if chance.random() < 0.2 else chance.choice(simple)
+
+    def change():
+        old = [operation() for _ in range(chance.randint(1, 4))]
+        at = chance.randint(0, len(old))
+        before, replaced, after = old[:at], old[at : at + 1], old[at + 1 :]
+        added = [operation()]
+        middle = chance.choice([replaced, [patch(replaced, added)], [], added, added + replaced])
+        return edit(old, before + middle + after)
+
+    return {f"Random{number}": change() for number in range(count)}

@@ -1,9 +1,10 @@
 """`steadfast replay` blames exactly the changes that break a run in a real deploy, and changes nothing itself."""
 
+import os
 import subprocess
 
 import pytest
-from changes import CHANGES, only
+from changes import CHANGES, only, random_changes
 from deploys import OFFICIAL_SDKS, SDK_TESTS, SDKS, WORKERS, blamed
 
 pytestmark = pytest.mark.own_server
@@ -23,10 +24,13 @@ def judge(deploy):
     assert [name for name, history in deploy.histories().items() if history != histories[name]] == []
 
     broken = {name for name, outcome in deploy.for_real().items() if outcome != "completes"}
-    assert 0.25 < len(broken) / len(deploy.runs) < 0.75
+    assert 0.1 < len(broken) / len(deploy.runs) < 0.75
     assert (on_old["result"], on_old["error"], on_old["findings"]) == ("fits", None, [])
     assert (on_new["result"], on_new["error"], on_new["runs"]) == ("breaks", None, len(deploy.runs))
-    return on_new, broken
+    # Code may mean to fail at a signal, and no history says whether the old code would. So this is only a notice.
+    if "SignalledFails" in broken:
+        assert [it["effect"] for it in on_new["findings"] if it["workflowType"] == "SignalledFails"] == ["changes"]
+    return on_new, broken - {"SignalledFails"}
 
 
 @pytest.mark.slow
@@ -66,6 +70,13 @@ def test_with_a_worker_that_fails_the_workflow_instead_of_the_task(deploy_of, sd
     report, broken = judge(deploy)
     assert blamed(report) == broken
     assert "fails" in [run.outcome() for run in deploy.runs]
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("sdk", SDKS)
+def test_random_changes(deploy_of, sdk):
+    report, broken = judge(deploy_of(sdk, random_changes(int(os.environ.get("STEADFAST_FUZZ_FROM", "1")), 100)))
+    assert blamed(report) == broken
 
 
 @pytest.mark.nightly

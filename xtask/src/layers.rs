@@ -4,7 +4,8 @@ use std::path::Path;
 
 /// The arrows of the map, by the names that manifests give the crates. A crate may use all that its arrows reach.
 const CRATES: &[(&str, &[&str])] = &[
-    ("steadfast", &["server", "crontab"]),
+    ("steadfast", &["server", "crontab", "replay"]),
+    ("replay", &["base", "client", "sdk-failures"]),
     ("server", &["http-port", "transfer"]),
     ("crontab", &["client", "due-times"]),
     ("http-port", &["api", "ui", "mcp"]),

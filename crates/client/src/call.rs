@@ -64,7 +64,8 @@ impl Method {
         }
     }
 
-    fn only_reads(&self) -> bool {
+    /// Whether a call of it changes nothing.
+    pub fn only_reads(&self) -> bool {
         ["Count", "Describe", "Explain", "Find", "Get", "List", "Read"]
             .iter()
             .any(|verb| self.name.starts_with(verb))

@@ -42,6 +42,7 @@ use tokio::time::Instant;
 use self::callers::Callers;
 use self::strangers::Strangers;
 pub use codec::{CodecServer, EndpointError};
+pub use json_api::message_from_json;
 pub use pages::PageOptions;
 
 /// What a port serves besides health and metrics.

@@ -113,6 +113,18 @@ impl Place {
         Self::of(Thrown { trace, ..Thrown::default() })
     }
 
+    /// Reads "handleOrder, /app/orders.ts:61", if the trace of this place names its file.
+    pub fn with_file_of(&self, trace: &str) -> String {
+        let Self { function, line } = self;
+        let name = function.rsplit('.').next().unwrap_or(function);
+        let lines = Vec::from_iter(beginning(trace).lines());
+        // Go has the file below the function.
+        let frames = (0..lines.len()).filter(|at| lines[*at].contains(name));
+        let file =
+            frames.flat_map(|at| lines.iter().skip(at).take(2)).find_map(|it| file_in(it, *line));
+        file.map_or_else(|| self.to_string(), |file| format!("{function}, {file}:{line}"))
+    }
+
     fn of(thrown: Thrown<'_>) -> Option<Self> {
         let thrown =
             Thrown { message: beginning(thrown.message), trace: beginning(thrown.trace), ..thrown };
@@ -124,6 +136,14 @@ impl Place {
         let (function, line) = text.rsplit_once(", line ").filter(|_| !text.contains('\n'))?;
         Self::new(function, line)
     }
+}
+
+/// Reads `File "FILE", line 61,` and `(FILE:61:11)`.
+fn file_in(frame: &str, line: u32) -> Option<&str> {
+    let marks = [format!("\", line {line}"), format!(":{line}")];
+    let (before, after) = marks.iter().find_map(|mark| frame.split_once(mark))?;
+    let file = before.rsplit(['"', '(', '\t']).next()?.trim_start_matches("file://");
+    (!after.starts_with(|letter: char| letter.is_ascii_digit())).then_some(file)
 }
 
 impl fmt::Display for Place {

@@ -1,4 +1,5 @@
-//! Local activities. They run in the worker's process, and the history has nothing of them but a marker, once they have ended.
+//! The markers of local activities and patches. A local activity runs in the worker's process, and the history has nothing of it but
+//! a marker, once it has ended.
 
 use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::history::v1::MarkerRecordedEventAttributes;
@@ -33,6 +34,23 @@ impl<'m> LocalActivity<'m> {
         let result = marker.details.get("result").map_or(&[][..], |result| &result.payloads);
         (!forms.is_empty()).then_some(Self { name, attempt: attempt.unwrap_or(1), result })
     }
+}
+
+/// The name of a step of the small SDK, if this is its marker.
+pub fn step_name(marker: &MarkerRecordedEventAttributes) -> Option<String> {
+    Some(fact(marker, ("step", "/name"))?.as_str()?.to_owned())
+}
+
+/// The name of a patch, with its version in Go and Java. It is empty if it is encrypted, and `None` for other markers.
+pub fn patch_name(marker: &MarkerRecordedEventAttributes) -> Option<String> {
+    let name = match marker.marker_name.as_str() {
+        "core_patch" => fact(marker, ("patch-data", "/id")),
+        "steadfast-patch" => fact(marker, ("patch", "")),
+        "Version" => fact(marker, ("change-id", "")).or_else(|| fact(marker, ("changeId", ""))),
+        _ => return None,
+    };
+    let name = name.as_ref().and_then(Value::as_str).unwrap_or_default();
+    Some(fact(marker, ("version", "")).map_or_else(|| name.to_owned(), |it| format!("{name}-{it}")))
 }
 
 pub(crate) fn fact(

@@ -57,6 +57,21 @@ pub fn is_mismatch(message: &str) -> bool {
     message.contains(MISMATCH) || says(message, |phrases| phrases.mismatch)
 }
 
+/// That the code has issued a command after the last one of the history. Only Go fails for that.
+pub fn is_extra_command(message: &str) -> bool {
+    message.contains("extra replay command")
+}
+
+/// That the code no longer has the branch for the run's version of a change, in Go or Java.
+pub fn is_unsupported_version(message: &str) -> bool {
+    has_any(message, &["removed support of version", "is not supported. Supported v is"])
+}
+
+/// That Go has failed the run itself, for a panic or for an input that does not fit the code.
+pub fn is_bug_that_fails_run(message: &str) -> bool {
+    has_any(message, &["Workflow failed on panic", "unable to decode the workflow function input"])
+}
+
 /// That a payload is larger than the server allows.
 pub fn is_payload_too_large(message: &str) -> bool {
     has_any(message, TOO_LARGE)

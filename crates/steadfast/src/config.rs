@@ -30,6 +30,7 @@ mod output;
 mod postgres;
 pub(crate) mod quota_command;
 mod remote;
+pub(crate) mod replay;
 pub(crate) mod retention_command;
 pub(crate) mod schedule_command;
 mod secret;

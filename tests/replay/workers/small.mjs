@@ -4,9 +4,18 @@ import { readFileSync } from 'node:fs';
 import { serve, workflow } from '../../../clients/workflows/dist/index.js';
 import activities from './activities.cjs';
 
+const stepNames = new WeakMap();
+
+/** The steps of a run need different names. */
+function uniqueName(ctx, name) {
+  const earlier = stepNames.get(ctx) ?? [];
+  stepNames.set(ctx, [...earlier, name]);
+  return `${name} ${earlier.filter((it) => it === name).length + 1}`;
+}
+
 const operations = {
   activity: (ctx, { name, size, seconds }) => ctx.activity(name, [size], { timeout: seconds * 1000 }),
-  local: (ctx, { name, size }) => ctx.step(name, () => activities[name](size)),
+  local: (ctx, { name, size }) => ctx.step(uniqueName(ctx, name), () => activities[name](size)),
   parallel: (ctx, { body }) => Promise.all(body.map((operation) => interpret(ctx, [operation]))),
   repeat: (ctx, { body, times }) => interpret(ctx, Array(times).fill(body).flat()),
   timer: (ctx, { milliseconds }) => ctx.sleep(milliseconds),

@@ -83,6 +83,20 @@ pub(super) fn read(
     })
 }
 
+/// Reads a message in any form that this API or Temporal's command line writes.
+///
+/// # Errors
+/// The text is not such a message.
+pub fn message_from_json<M: prost::Name + Default>(
+    text: &str,
+) -> Result<M, Box<dyn std::error::Error>> {
+    let kind = descriptors::pool()?.get_message_by_name(&M::full_name());
+    let kind = kind.ok_or_else(|| WriteError::UnknownType(M::full_name()))?;
+    let message =
+        read(text.as_bytes(), &kind, false).or_else(|_| read(text.as_bytes(), &kind, true))?;
+    Ok(message.transcode_to()?)
+}
+
 /// Anything after the first value is ignored. The outer error says that the text is too large.
 fn first_value(text: &[u8]) -> Result<serde_json::Result<Value>, ReadError> {
     engine::values::json_tree::check(text).map_err(ReadError::TooLarge)?;

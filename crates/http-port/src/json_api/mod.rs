@@ -43,6 +43,7 @@ use tonic::Code;
 use self::definition::{Definition, Found};
 use self::format::Format;
 pub(super) use self::headers::forwarded;
+pub use self::json::message_from_json;
 
 pub(crate) async fn serve(
     frontend: Arc<Frontend>,

@@ -61,6 +61,8 @@ pub(super) enum CommandError {
     #[error(transparent)]
     Crontab(#[from] crontab::Error),
     #[error(transparent)]
+    Replay(#[from] replay::Error),
+    #[error(transparent)]
     Mcp(#[from] mcp::ServeError),
     #[error(transparent)]
     Definition(#[from] base::descriptors::DefinitionError),

@@ -34,6 +34,7 @@ mod page;
 mod payloads;
 mod print;
 mod quota;
+mod replay;
 mod retention;
 mod runbook;
 mod schedule;
@@ -65,6 +66,7 @@ const NEEDS_ATTENTION: u8 = 2;
 /// Does what the command line says, and returns the exit code of the process.
 pub fn main() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().collect();
+    let refuse = |message: &str| refuse(message, &arguments);
     let line = match CommandLine::read(arguments.clone()) {
         Ok(line) => line,
         Err(error) if is_help(&error) => {
@@ -125,9 +127,10 @@ fn style() -> page::Style {
     page::Style { colours: std::env::var_os("NO_COLOR").is_none() && stdout().is_terminal() }
 }
 
-fn refuse(message: &str) -> ExitCode {
+fn refuse(message: &str, arguments: &[OsString]) -> ExitCode {
     let _ = writeln!(stderr(), "{message}");
-    ExitCode::FAILURE
+    let is_replay = arguments.get(1).is_some_and(|command| command == "replay");
+    if is_replay { ExitCode::from(replay::INCOMPLETE) } else { ExitCode::FAILURE }
 }
 
 /// The whole output of a tool, and its exit code.
@@ -141,6 +144,7 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode)> {
             Ok((wait_for(cron::retire(asked))??, ExitCode::SUCCESS))
         }
         Tool::Cron(asked) => Ok((String::new(), cron::serve(asked)?)),
+        Tool::Replay(asked) => Ok((String::new(), wait_for(replay::replay(asked, style))??)),
         Tool::Access(asked) => Ok((wait_for(access::access(asked, style))??, ExitCode::SUCCESS)),
         Tool::Quota(asked) => Ok((wait_for(quota::quota(asked, style))??, ExitCode::SUCCESS)),
         Tool::Audit(asked) => {

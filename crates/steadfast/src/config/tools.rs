@@ -30,6 +30,17 @@ Examples:
     Cron(Box<super::cron::CronCommand>),
     #[command(flatten)]
     Work(Box<super::work::Work>),
+    /// Before a deploy, find the open workflows that new code would break. Changes nothing.
+    ///
+    /// It starts your worker against a stand-in for the server, and has it replay a few runs of each path. No activity runs. The exit
+    /// code is 0 if all runs fit, 1 if some would break, and 2 if the check is incomplete.
+    #[command(after_help = "\
+Examples:
+  steadfast replay -- python worker.py
+  steadfast replay --query \"WorkflowType = 'Order'\" --all -- node worker.js
+  steadfast replay --save histories               one history for each path
+  steadfast replay --from histories -- ./worker   needs no server")]
+    Replay(Box<super::replay::ReplayCommand>),
     /// Let a coding agent ask a server what is stuck, and why, over MCP.
     ///
     /// An MCP client starts this command, and speaks the Model Context Protocol on its standard input. A server also offers the

@@ -1,0 +1,197 @@
+//! The order of a check: start the stand-in and the worker, scan each task queue that the worker polls, and stop the worker.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::error::{Error, Result};
+use crate::report::{Report, counted};
+use crate::scan::Scan;
+use crate::source::Source;
+use crate::stand_in::{Queue, StandIn};
+use crate::worker::{Process, Program};
+
+/// A program may start its workers one after another. This is how long the check waits for the next one.
+const NEXT_QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub struct Options {
+    pub namespace: String,
+    /// Where the stand-in listens. `None` only saves histories.
+    pub listen: Option<SocketAddr>,
+    pub program: Option<Program>,
+    /// The task queues that must be checked. Without any, all that the worker polls are.
+    pub task_queues: Vec<String>,
+    pub replays_all: bool,
+    pub allows_local_activities: bool,
+    pub save_to: Option<PathBuf>,
+    /// How long the worker may take to poll, and to answer.
+    pub timeout: Duration,
+}
+
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub enum Progress {
+    Listening(SocketAddr),
+    Runs { done: u64, total: u64, paths: usize },
+}
+
+struct Check<'a> {
+    source: &'a Source,
+    options: &'a Options,
+    progress: &'a dyn Fn(Progress),
+    scan: Scan<'a>,
+    stand_in: Option<Arc<StandIn>>,
+    process: Option<Process>,
+}
+
+/// Runs a whole check. After an error or an `interrupt`, the report has what was found until then.
+pub fn check<'a>(
+    source: &'a Source,
+    options: &'a Options,
+    progress: &'a dyn Fn(Progress),
+    interrupt: futures_util::future::LocalBoxFuture<'a, ()>,
+) -> futures_util::future::LocalBoxFuture<'a, Report> {
+    Box::pin(async move {
+        let scan = Scan::new(source, options, progress);
+        let mut check = Check { source, options, progress, scan, stand_in: None, process: None };
+        let result = tokio::select! {
+            result = check.run() => result,
+            () = interrupt => Err(Error::Interrupted),
+        };
+        check.finish(result.err()).await
+    })
+}
+
+impl Check<'_> {
+    async fn run(&mut self) -> Result<()> {
+        if let Some(folder) = &self.options.save_to {
+            std::fs::create_dir_all(folder).map_err(Error::file(folder))?;
+        }
+        let Some(address) = self.options.listen else { return self.save().await };
+        let stand_in = StandIn::start(address, self.source.server(), self.options.timeout).await?;
+        let stand_in = &*self.stand_in.insert(stand_in);
+        (self.progress)(Progress::Listening(stand_in.address));
+        let replay = replay(self.source, self.options, &self.scan, stand_in);
+        let Some(program) = &self.options.program else { return replay.await };
+        let process = Process::start(program, stand_in.address, &self.options.namespace).await?;
+        tokio::select! {
+            result = replay => result,
+            error = self.process.insert(process).fault(stand_in) => Err(error),
+        }
+    }
+
+    async fn save(&self) -> Result<()> {
+        if self.options.task_queues.is_empty() {
+            return self.scan.save(None).await;
+        }
+        for queue in &self.options.task_queues {
+            self.scan.save(Some(queue)).await?;
+        }
+        Ok(())
+    }
+
+    async fn finish(self, error: Option<Error>) -> Report {
+        let mut report = self.scan.finish();
+        if let Some(stand_in) = &self.stand_in {
+            report.refused_calls = stand_in.refused_calls();
+            stand_in.end_polls();
+        }
+        if let Some(process) = self.process {
+            let output = process.stop().await;
+            if error.as_ref().is_some_and(Error::is_about_worker) {
+                report.worker_output = output;
+            }
+        }
+        if error.is_none() && report.replayed > 0 {
+            let limits = "Code that no run has reached, and the arguments of activities.";
+            report.not_checked.push(limits.to_owned());
+        }
+        report.error = error.map(|error| error.to_string());
+        report.conclude(self.source.noun(), self.options.listen.is_some());
+        report
+    }
+}
+
+async fn replay(
+    source: &Source,
+    options: &Options,
+    scan: &Scan<'_>,
+    stand_in: &StandIn,
+) -> Result<()> {
+    let deadline = Instant::now() + options.timeout;
+    let mut queues = Queues { source, options, stand_in, done: Vec::new() };
+    stand_in.first_poll(deadline).await?;
+    while let Some(queue) = queues.next(deadline).await? {
+        scan.replay(&queue).await?;
+    }
+    for namespace in stand_in.namespaces().into_iter().filter(|it| !queues.is_checked(it)) {
+        if queues.done.is_empty() {
+            return Err(Error::OtherNamespace {
+                theirs: namespace,
+                ours: options.namespace.clone(),
+            });
+        }
+        scan.note(format!("The namespace {namespace}, which the worker also polls."));
+    }
+    let (count, names) = source.elsewhere(&queues.done).await?;
+    if count > 0 {
+        let (runs, names) = (counted(count, source.noun()), names.join(", "));
+        scan.note(format!(
+            "{runs} on other task queues, such as {names}. --task-queue makes one required."
+        ));
+    }
+    if source.server().is_none() && scan.is_empty() {
+        return Err(Error::NoFileReplayed);
+    }
+    Ok(())
+}
+
+/// The task queues of a check, as the worker begins to poll them.
+struct Queues<'a> {
+    source: &'a Source,
+    options: &'a Options,
+    stand_in: &'a StandIn,
+    done: Vec<String>,
+}
+
+impl Queues<'_> {
+    async fn next(&mut self, deadline: Instant) -> Result<Option<Arc<Queue>>> {
+        let required = &self.options.task_queues;
+        let queue = match required.iter().find(|name| !self.done.contains(name)) {
+            Some(name) => Some(self.required(name, deadline).await?),
+            None if required.is_empty() => self.any().await?,
+            None => None,
+        };
+        self.done.extend(queue.as_ref().map(|queue| queue.name.clone()));
+        Ok(queue)
+    }
+
+    async fn required(&self, name: &str, deadline: Instant) -> Result<Arc<Queue>> {
+        let is_wanted = |queue: &Queue| queue.name == name && self.is_checked(&queue.namespace);
+        let queue = self.stand_in.queue(is_wanted, deadline).await;
+        queue.ok_or_else(|| Error::QueueNotPolled {
+            queue: name.to_owned(),
+            timeout: self.options.timeout,
+        })
+    }
+
+    async fn any(&self) -> Result<Option<Arc<Queue>>> {
+        let is_wanted =
+            |queue: &Queue| !self.done.contains(&queue.name) && self.is_checked(&queue.namespace);
+        if let Some(queue) = self.stand_in.queue(is_wanted, Instant::now()).await {
+            return Ok(Some(queue));
+        }
+        if !self.done.is_empty() && self.source.elsewhere(&self.done).await?.0 == 0 {
+            return Ok(None);
+        }
+        Ok(self.stand_in.queue(is_wanted, Instant::now() + NEXT_QUEUE_TIMEOUT).await)
+    }
+
+    /// Files belong to no namespace.
+    fn is_checked(&self, namespace: &str) -> bool {
+        self.source.server().is_none() || namespace == self.options.namespace
+    }
+}

@@ -1,0 +1,40 @@
+//! **replay finds the runs that new workflow code would break.** It gives their histories to the user's own worker, through a
+//! stand-in for the server (docs/internals/replay.md).
+//!
+//! May use `client` for the public API, `sdk-failures` and `base`. Nothing of the server.
+//!
+//! - `check`: the order of all work. `source`: where histories come from. `worker`: the user's process.
+//! - `path` and `sample`: which runs are replayed. `judge`: the probes of one run. `stand_in`: the calls of the worker.
+//! - `scan`: the runs of a task queue. `code_search`: the place of a change in the source files.
+//! - `history`, `step`, `probe`, `sentinel`, `answer`, `sdk` and `report` are pure.
+
+// Deprecated fields of the API are still part of it.
+#![allow(deprecated)]
+
+mod answer;
+mod check;
+mod code_search;
+mod error;
+mod history;
+mod judge;
+mod path;
+mod probe;
+mod report;
+mod sample;
+mod scan;
+mod sdk;
+mod sentinel;
+mod source;
+mod stand_in;
+mod step;
+#[cfg(test)]
+mod tests;
+mod worker;
+
+use proto::temporal::api::workflowservice::v1 as api;
+
+pub use self::check::{Options, Progress, check};
+pub use self::error::Error;
+pub use self::report::{Effect, Finding, Outcome, Report};
+pub use self::source::{Files, Selection, Server, Source};
+pub use self::worker::Program;

@@ -1,0 +1,189 @@
+//! What each call of a worker gets. Only reads go on to the server.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::Method;
+use prost::Message;
+use proto::grpc::health::v1::HealthCheckResponse;
+use proto::grpc::health::v1::health_check_response::ServingStatus;
+use proto::temporal::api::enums::v1::{NamespaceState, TaskQueueKind};
+use proto::temporal::api::errordetails::v1::WorkflowExecutionAlreadyStartedFailure;
+use proto::temporal::api::namespace::v1::NamespaceInfo;
+use proto::temporal::api::operatorservice::v1::ListSearchAttributesRequest;
+use tokio::time::{sleep, timeout};
+use tonic::{Code, Status};
+
+use super::{Queue, StandIn};
+use crate::answer::Reply;
+use crate::api;
+use crate::sdk::Sdk;
+
+/// Short, so that a worker with few pollers soon turns from its sticky queue to the normal one.
+const POLL_TIMEOUT: Duration = Duration::from_secs(2);
+/// Keeps a worker from spinning after the check.
+const LAST_POLL_TIMEOUT: Duration = Duration::from_millis(50);
+
+impl StandIn {
+    /// `client` is the header `client-name`.
+    pub(super) async fn answer(
+        &self,
+        method: &str,
+        client: &str,
+        request: Bytes,
+    ) -> Result<Bytes, Status> {
+        self.seen.send_if_modified(|seen| !std::mem::replace(&mut seen.has_call, true));
+        match method {
+            "Check" => encode(&HealthCheckResponse { status: ServingStatus::Serving.into() }),
+            "GetSystemInfo" => encode(&system_info()),
+            "DescribeNamespace" => encode(&self.namespace(decode(request)?)),
+            "PollWorkflowTaskQueue" => {
+                encode(&self.poll(decode(request)?, client).await.unwrap_or_default())
+            }
+            "PollActivityTaskQueue" | "PollNexusTaskQueue" => {
+                self.end_of_poll().await;
+                Ok(Bytes::new())
+            }
+            "GetWorkflowExecutionHistory" => {
+                encode(&self.tasks.history(&decode(request)?).ok_or_else(discarded)?)
+            }
+            "RespondWorkflowTaskCompleted" => {
+                let request: api::RespondWorkflowTaskCompletedRequest = decode(request)?;
+                self.tasks.reply(&request.task_token, Reply::Completed(request.commands));
+                Err(discarded())
+            }
+            "RespondWorkflowTaskFailed" => {
+                let request: api::RespondWorkflowTaskFailedRequest = decode(request)?;
+                self.tasks.reply(&request.task_token.clone(), Reply::Failed(Box::new(request)));
+                Ok(Bytes::new())
+            }
+            "RespondQueryTaskCompleted" => {
+                let request: api::RespondQueryTaskCompletedRequest = decode(request)?;
+                self.tasks.reply(&request.task_token.clone(), Reply::Query(Box::new(request)));
+                Err(discarded())
+            }
+            "ResetStickyTaskQueue" | "ShutdownWorker" | "RecordWorkerHeartbeat" => Ok(Bytes::new()),
+            _ => match (&self.server, read_method(method)) {
+                (Some((server, _)), Some(read)) => server.call_raw(read, request).await,
+                _ => Err(self.refuse(method)),
+            },
+        }
+    }
+
+    async fn poll(
+        &self,
+        request: api::PollWorkflowTaskQueueRequest,
+        client: &str,
+    ) -> Option<api::PollWorkflowTaskQueueResponse> {
+        let Some(queue) = self.polled_queue(request, Sdk::of(client)) else {
+            self.end_of_poll().await;
+            return None;
+        };
+        tokio::select! {
+            task = queue.next_task() => task,
+            () = self.end_of_poll() => None,
+        }
+    }
+
+    /// `None` for a sticky queue, and for a second SDK on a queue, in which the first one's probes could run local activities.
+    fn polled_queue(
+        &self,
+        request: api::PollWorkflowTaskQueueRequest,
+        sdk: Sdk,
+    ) -> Option<Arc<Queue>> {
+        let polled = request.task_queue.as_ref().filter(|it| it.kind() != TaskQueueKind::Sticky)?;
+        let is_polled =
+            |it: &&Arc<Queue>| it.name == polled.name && it.namespace == request.namespace;
+        if let Some(known) = self.seen.borrow().queues.iter().find(is_polled) {
+            return (known.sdk == sdk).then(|| Arc::clone(known));
+        }
+        let queue = Arc::new(Queue::new(request, sdk, Arc::clone(&self.tasks), self.timeout));
+        self.seen.send_modify(|seen| seen.queues.push(Arc::clone(&queue)));
+        Some(queue)
+    }
+
+    async fn end_of_poll(&self) {
+        let _ = timeout(POLL_TIMEOUT, self.until(|seen| seen.is_over)).await;
+        sleep(LAST_POLL_TIMEOUT).await;
+    }
+
+    /// It has no capabilities, so that a worker makes only the basic calls.
+    fn namespace(&self, request: api::DescribeNamespaceRequest) -> api::DescribeNamespaceResponse {
+        let real = self.server.as_ref().map(|(_, info)| info.clone());
+        let info = NamespaceInfo {
+            name: request.namespace,
+            state: NamespaceState::Registered.into(),
+            capabilities: Some(Default::default()),
+            ..real.unwrap_or_default()
+        };
+        api::DescribeNamespaceResponse { namespace_info: Some(info), ..Default::default() }
+    }
+
+    fn refuse(&self, method: &str) -> Status {
+        self.seen.send_modify(|seen| seen.refused_calls.extend([method.to_owned()]));
+        let text = format!(
+            "steadfast replay does not pass {method} on; skip this call if STEADFAST_REPLAY is set"
+        );
+        match method {
+            // Programs make these calls at each start, and so they expect this error.
+            "CreateSchedule" => already_started(text),
+            "RegisterNamespace" | "AddSearchAttributes" => Status::already_exists(text),
+            _ => Status::permission_denied(text),
+        }
+    }
+}
+
+/// This code makes each SDK drop the run from its cache.
+fn discarded() -> Status {
+    Status::not_found("steadfast replay has discarded this task, as it does with each one")
+}
+
+/// SDKs recognise a schedule that exists by this detail.
+fn already_started(message: String) -> Status {
+    let detail = proto::Any::from_msg(&WorkflowExecutionAlreadyStartedFailure::default());
+    let details = detail
+        .into_iter()
+        .map(|it| proto::Any { type_url: format!("type.googleapis.com{}", it.type_url), ..it });
+    let status = proto::google::rpc::Status {
+        code: Code::AlreadyExists as i32,
+        message,
+        details: details.collect(),
+    };
+    Status::with_details(Code::AlreadyExists, &status.message, status.encode_to_vec().into())
+}
+
+fn read_method(name: &str) -> Option<Method> {
+    let of_operator = Method::of::<ListSearchAttributesRequest>();
+    if name == of_operator.name {
+        return Some(of_operator);
+    }
+    let name = proto::WORKFLOW_SERVICE_METHODS.iter().find(|known| **known == name)?;
+    Some(Method { name, ..Method::of::<api::GetSystemInfoRequest>() }).filter(Method::only_reads)
+}
+
+/// The capabilities that decide how SDKs replay.
+fn system_info() -> api::GetSystemInfoResponse {
+    api::GetSystemInfoResponse {
+        server_version: proto::SERVER_VERSION.to_owned(),
+        capabilities: Some(api::get_system_info_response::Capabilities {
+            signal_and_query_header: true,
+            internal_error_differentiation: true,
+            supports_schedules: true,
+            encoded_failure_attributes: true,
+            build_id_based_versioning: true,
+            upsert_memo: true,
+            sdk_metadata: true,
+            nexus: true,
+            ..Default::default()
+        }),
+    }
+}
+
+fn decode<M: Message + Default>(request: Bytes) -> Result<M, Status> {
+    M::decode(request).map_err(|error| Status::invalid_argument(error.to_string()))
+}
+
+fn encode(message: &impl Message) -> Result<Bytes, Status> {
+    Ok(message.encode_to_vec().into())
+}

@@ -1,0 +1,130 @@
+"""A worker that misbehaves gets a clear error in bounded time, and never a pass."""
+
+import os
+import re
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from changes import only
+from client import PATIENCE, eventually
+from deploys import Worker
+from own_server import binary
+
+pytestmark = [pytest.mark.own_server, pytest.mark.slow]
+
+CLIENT = """
+import os, signal
+from client import Client, refused
+client = Client(os.environ["TEMPORAL_ADDRESS"], os.environ["TEMPORAL_NAMESPACE"])
+def take():
+    while not client("PollWorkflowTaskQueue", task_queue={"name": "orders"}).task_token: pass
+"""
+
+
+@pytest.fixture
+def deploy(deploy_of):
+    deploy = deploy_of("small", only("ActivityRenamed"))
+    deploy.bring_to_rest()
+    return deploy
+
+
+def script(code):
+    return Worker((sys.executable, "-c", code), {**os.environ, "PYTHONPATH": str(Path(__file__).parents[1] / "shared")})
+
+
+def has_ended(pid):
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rsplit(") ")[1][0] == "Z"
+    except OSError:
+        return True
+
+
+def test_a_worker_that_never_connects(deploy):
+    report = deploy.report(Worker(("sleep", "600"), None), "--timeout", "1s")
+    assert re.match(r"no worker has connected to 127\.0\.0\.1:\d+ within 1 s; .*TEMPORAL_ADDRESS", report["error"])
+
+
+def test_a_program_that_does_not_exist(deploy):
+    assert '"./wroker" cannot be started' in deploy.report(Worker(("./wroker",), None))["error"]
+
+
+@pytest.mark.parametrize("code", [0, 1])
+def test_a_worker_that_ends_during_a_replay(deploy, code):
+    report = deploy.report(script(CLIENT + f"take(); print('out of memory'); exit({code})"))
+    assert report["error"] == f"the worker has ended before the check was complete (exit status: {code})"
+    assert "out of memory" in report["workerOutput"]
+
+
+def test_a_worker_that_hangs(deploy):
+    report = deploy.report(script(CLIENT + "take(); signal.pause()"), "--timeout", "20s")
+    assert report["error"].startswith("the worker has not answered for ActivityRenamed within 20 s")
+
+
+def test_a_worker_that_insists_on_tls(deploy):
+    code = "import grpc; grpc.channel_ready_future(grpc.secure_channel(os.environ['TEMPORAL_ADDRESS'], grpc.ssl_channel_credentials())).result()"
+    assert "uses TLS" in deploy.report(script(CLIENT + code))["error"]
+
+
+def test_a_worker_in_another_namespace(deploy):
+    worker = Worker(("env", "STEADFAST_NAMESPACE=shop", "TEMPORAL_NAMESPACE=shop", *deploy.new.command), deploy.new.env)
+    assert 'polls the namespace "shop"' in deploy.report(worker)["error"]
+
+
+@pytest.mark.needs("linux")
+def test_a_worker_with_the_real_address_in_its_code_is_killed(deploy):
+    code = f"import signal, socket; it = socket.create_connection(('127.0.0.1', {deploy.server.ports[0]})); signal.pause()"
+    assert f"connected to the real server at {deploy.server.address}" in deploy.report(script(code))["error"]
+
+
+def test_reads_are_passed_on_and_writes_are_not(deploy):
+    code = """
+assert client("CountWorkflowExecutions").count == 1 and "TEMPORAL_API_KEY" not in os.environ
+with refused("PERMISSION_DENIED"): client("TerminateWorkflowExecution", workflow_execution={"workflow_id": "ActivityRenamed"})
+with refused("ALREADY_EXISTS", detail="WorkflowExecutionAlreadyStartedFailure"): client("CreateSchedule", schedule_id="nightly")
+print("as expected")
+"""
+    worker, histories = script(CLIENT + code), deploy.histories()
+    worker.env["TEMPORAL_API_KEY"] = "secret"
+    report = deploy.report(worker)
+    assert "as expected" in report["workerOutput"]
+    assert report["refusedCalls"] == ["CreateSchedule", "TerminateWorkflowExecution"]
+    assert deploy.histories() == histories
+
+
+@pytest.mark.needs("linux")
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_an_interrupt_ends_all_processes_of_the_worker(server, number):
+    worker = ["sh", "-c", "trap '' TERM; sleep 600 & echo $!; wait"]
+    command = [binary(), "replay", "--address", server.address, "--show-worker-output", "--", *worker]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as check:
+        grandchild = int(check.stderr.readline())
+        check.send_signal(number)
+        assert check.wait(PATIENCE) == 2
+    eventually(lambda: has_ended(grandchild))
+
+
+def test_a_worker_that_is_started_in_another_way(deploy):
+    command = [binary(), "replay", "--address", deploy.server.address, "--listen"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as check:
+        with deploy.new.start(check.stderr.readline().strip().split("=")[1]):
+            assert check.wait(PATIENCE) == 1
+        assert "ctx.patched" in check.stdout.read()
+
+
+@pytest.mark.parametrize(
+    ("flags", "words"),
+    [
+        ([], "name the worker after --"),
+        (["python", "worker.py"], "name the worker after --"),
+        (["--al", "--", "true"], "--all"),
+        (["--listen", "0.0.0.0:7234"], "only on loopback"),
+        (["--query", "Tpye = 'Order'", "--", "true"], "Tpye"),
+        (["-n", "shpo", "--", "true"], "shpo"),
+    ],
+)
+def test_a_typing_error_does_not_look_like_broken_code(server, flags, words):
+    done = subprocess.run([binary(), "replay", "--address", server.address, *flags], capture_output=True, text=True, check=False)
+    assert done.returncode == 2 and words in done.stderr, done.stderr
