@@ -50,3 +50,21 @@ def test_python_has_correct_types(tmp_path, kind):
     folder = Project.create(tmp_path, "python", kind).with_packages().folder
     mypy = [ROOT / "target/venv/bin/mypy", "--strict", "--cache-dir", ROOT / "target/start/mypy" / kind]
     subprocess.run([*mypy, "--python-executable", ".venv/bin/python", "."], cwd=folder, check=True)
+
+
+@pytest.mark.parametrize(
+    ("language", "kind", "file", "line"),
+    [
+        ("python", "workflow", "workflows.py", "await workflow.sleep(5)"),
+        ("typescript", "workflow", "src/workflows.ts", "await sleep('5s');"),
+        ("typescript", "steps", "src/workflows.ts", "await ctx.sleep(pauseMs);"),
+    ],
+)
+def test_its_replay_finds_changed_code(tmp_path, language, kind, file, line):
+    project = Project.create(tmp_path, language, kind).with_packages()
+    assert "no server answers" in project.run("replay", code=2)
+    project.run()
+    assert "The new code fits 1 run" in project.run("replay", "--closed")
+    project.edit(file, line, "")
+    output = project.run("replay", "--closed", code=1)
+    assert "at step 2 it started a timer, and the new code runs" in output and "workflows." in output
