@@ -417,6 +417,13 @@ fn mismatch(
         ),
     };
     finding
+        .todo(
+            say("Try a fix before you deploy it:")
+                .strong()
+                .text(" ")
+                .code("steadfast replay -- YOUR_WORKER")
+                .text(" finds the open runs that the code does not fit."),
+        )
         .can(
             say("Must the new code stay?")
                 .strong()
