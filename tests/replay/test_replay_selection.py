@@ -69,6 +69,8 @@ def test_rare_paths_and_rare_data_are_found_and_counted(deploy_of, server):
 def test_it_names_what_it_leaves_out(deploy_of, server):
     deploy, client = deploy_of("small", {}), server.client
     start(client, "elsewhere", queue="Ann's queue")
+    assert deploy.report(deploy.new)["error"].startswith("nothing was checked: orders has no runs")
+    assert deploy.report(deploy.new, "--task-queue", TASK_QUEUE)["result"] == "fits"
     version = {"deployment_options": {"deployment_name": "shop", "build_id": "v1", "worker_versioning_mode": "WORKER_VERSIONING_MODE_VERSIONED"}}
     poll = client.future("PollWorkflowTaskQueue", task_queue={"name": TASK_QUEUE}, **version)
     eventually(lambda: client("SetWorkerDeploymentCurrentVersion", deployment_name="shop", build_id="v1"), despite=[grpc.RpcError])
@@ -77,7 +79,7 @@ def test_it_names_what_it_leaves_out(deploy_of, server):
 
     report = deploy.report(deploy.new)
     assert (report["result"], report["runs"], report["pinned"]) == ("fits", 0, 1)
-    assert "1 open run on other task queues, such as Ann's queue" in report["notChecked"][0]
+    assert "1 open run on other task queues: Ann's queue" in report["notChecked"][0]
     worker = Worker(deploy.new.command, deploy.new.env | {"TASK_QUEUE": "Ann's queue"})
     assert blamed(deploy.report(worker, "--task-queue", "Ann's queue")) == {"Order"}
     assert 'has not polled the task queue "billing"' in deploy.report(worker, "--task-queue", "billing", "--timeout", "10s")["error"]

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from changes import only
-from client import PATIENCE, eventually
+from client import PATIENCE, eventually, payloads
 from deploys import Worker
 from own_server import binary
 
@@ -68,14 +68,33 @@ def test_a_worker_that_insists_on_tls(deploy):
     assert "uses TLS" in deploy.report(script(CLIENT + code))["error"]
 
 
+def test_a_worker_that_drops_a_recorded_signal(deploy):
+    code = """
+import asyncio, os
+from temporalio import client, worker, workflow
+@workflow.defn(sandboxed=False)
+class Waits:
+    @workflow.run
+    async def run(self): await asyncio.Event().wait()
+    @workflow.signal
+    def pay(self, cents: int): pass
+async def main(): await worker.Worker(await client.Client.connect(os.environ["TEMPORAL_ADDRESS"]), task_queue="pay", workflows=[Waits]).run()
+asyncio.run(main())
+"""
+    fields = {"workflow_type": {"name": "Waits"}, "task_queue": {"name": "pay"}, "signal_name": "pay", "signal_input": payloads("ten")}
+    deploy.server.client("SignalWithStartWorkflowExecution", workflow_id="waits", request_id="1", **fields)
+    assert "dropped a recorded signal" in deploy.report(script(code), "--task-queue", "pay")["error"]
+
+
 def test_a_worker_in_another_namespace(deploy):
     worker = Worker(("env", "STEADFAST_NAMESPACE=shop", "TEMPORAL_NAMESPACE=shop", *deploy.new.command), deploy.new.env)
     assert 'polls the namespace "shop"' in deploy.report(worker)["error"]
 
 
 @pytest.mark.needs("linux")
-def test_a_worker_with_the_real_address_in_its_code_is_killed(deploy):
-    code = f"import signal, socket; it = socket.create_connection(('127.0.0.1', {deploy.server.ports[0]})); signal.pause()"
+@pytest.mark.parametrize("first", ["", CLIENT + "client('GetSystemInfo')\n", "import os; os.fork() and os.wait(); os.setsid()\n"], ids=["plain", "second", "child"])
+def test_a_worker_with_the_real_address_in_its_code_is_killed(deploy, first):
+    code = first + f"import signal, socket; it = socket.create_connection(('127.0.0.1', {deploy.server.ports[0]})); signal.pause()"
     assert f"connected to the real server at {deploy.server.address}" in deploy.report(script(code))["error"]
 
 
@@ -84,6 +103,7 @@ def test_reads_are_passed_on_and_writes_are_not(deploy):
 assert client("CountWorkflowExecutions").count == 1 and "TEMPORAL_API_KEY" not in os.environ
 with refused("PERMISSION_DENIED"): client("TerminateWorkflowExecution", workflow_execution={"workflow_id": "ActivityRenamed"})
 with refused("ALREADY_EXISTS", detail="WorkflowExecutionAlreadyStartedFailure"): client("CreateSchedule", schedule_id="nightly")
+assert os.environ["STEADFAST_JOBS_URL"] == "http://" + os.environ["TEMPORAL_ADDRESS"]
 print("as expected")
 """
     worker, histories = script(CLIENT + code), deploy.histories()
@@ -95,9 +115,9 @@ print("as expected")
 
 
 @pytest.mark.needs("linux")
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_an_interrupt_ends_all_processes_of_the_worker(server, number):
-    worker = ["sh", "-c", "trap '' TERM; sleep 600 & echo $!; wait"]
+    worker = ["sh", "-c", "trap '' TERM; setsid sleep 600 & echo $!; wait"]
     command = [binary(), "replay", "--address", server.address, "--show-worker-output", "--", *worker]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as check:
         grandchild = int(check.stderr.readline())
@@ -122,6 +142,7 @@ def test_a_worker_that_is_started_in_another_way(deploy):
         (["--al", "--", "true"], "--all"),
         (["--listen", "0.0.0.0:7234"], "only on loopback"),
         (["--query", "Tpye = 'Order'", "--", "true"], "Tpye"),
+        (["--query", "WorkflowType = 'Odrer'", "--", "true"], "matches no run"),
         (["-n", "shpo", "--", "true"], "shpo"),
     ],
 )

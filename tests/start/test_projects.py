@@ -67,4 +67,4 @@ def test_its_replay_finds_changed_code(tmp_path, language, kind, file, line):
     assert "The new code fits 1 run" in project.run("replay", "--closed")
     project.edit(file, line, "")
     output = project.run("replay", "--closed", code=1)
-    assert "at step 2 it started a timer, and the new code runs" in output and "workflows." in output
+    assert "at step 2 it started a timer, and the new code runs" in output and f"{file}:" in output

@@ -6,7 +6,8 @@ use proto::temporal::api::enums::v1::{CommandType, QueryResultType, WorkflowTask
 use proto::temporal::api::failure::v1::Failure;
 use sdk_failures::{failure, said};
 
-use crate::probe::{Form, REPLAY};
+use crate::probe::Form;
+use crate::sentinel::REPLAY;
 use crate::step::Step;
 use crate::{api, sentinel};
 

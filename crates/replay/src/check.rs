@@ -1,42 +1,21 @@
 //! The order of a check: start the stand-in and the worker, scan each task queue that the worker polls, and stop the worker.
 
-use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use tokio::time::Instant;
 
 use crate::error::{Error, Result};
-use crate::report::{Report, counted};
+use crate::options::{Options, Progress};
+use crate::report::{Finding, Report, counted};
 use crate::scan::Scan;
 use crate::source::Source;
 use crate::stand_in::{Queue, StandIn};
-use crate::worker::{Process, Program};
+use crate::worker::Process;
 
 /// A program may start its workers one after another. This is how long the check waits for the next one.
 const NEXT_QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
-
-pub struct Options {
-    pub namespace: String,
-    /// Where the stand-in listens. `None` only saves histories.
-    pub listen: Option<SocketAddr>,
-    pub program: Option<Program>,
-    /// The task queues that must be checked. Without any, all that the worker polls are.
-    pub task_queues: Vec<String>,
-    pub replays_all: bool,
-    pub allows_local_activities: bool,
-    pub save_to: Option<PathBuf>,
-    /// How long the worker may take to poll, and to answer.
-    pub timeout: Duration,
-}
-
-#[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
-pub enum Progress {
-    Listening(SocketAddr),
-    Runs { done: u64, total: u64, paths: usize },
-}
 
 struct Check<'a> {
     source: &'a Source,
@@ -52,8 +31,8 @@ pub fn check<'a>(
     source: &'a Source,
     options: &'a Options,
     progress: &'a dyn Fn(Progress),
-    interrupt: futures_util::future::LocalBoxFuture<'a, ()>,
-) -> futures_util::future::LocalBoxFuture<'a, Report> {
+    interrupt: LocalBoxFuture<'a, ()>,
+) -> LocalBoxFuture<'a, Report> {
     Box::pin(async move {
         let scan = Scan::new(source, options, progress);
         let mut check = Check { source, options, progress, scan, stand_in: None, process: None };
@@ -79,7 +58,7 @@ impl Check<'_> {
         let process = Process::start(program, stand_in.address, &self.options.namespace).await?;
         tokio::select! {
             result = replay => result,
-            error = self.process.insert(process).fault(stand_in) => Err(error),
+            error = self.process.insert(process).supervise(stand_in) => Err(error),
         }
     }
 
@@ -93,7 +72,7 @@ impl Check<'_> {
         Ok(())
     }
 
-    async fn finish(self, error: Option<Error>) -> Report {
+    async fn finish(self, mut error: Option<Error>) -> Report {
         let mut report = self.scan.finish();
         if let Some(stand_in) = &self.stand_in {
             report.refused_calls = stand_in.refused_calls();
@@ -102,11 +81,18 @@ impl Check<'_> {
         if let Some(process) = self.process {
             let output = process.stop().await;
             if error.as_ref().is_some_and(Error::is_about_worker) {
-                report.worker_output = output;
+                report.worker_output = output.last_lines.into();
+            }
+            let is_passing = error.is_none() && !report.findings.iter().any(Finding::breaks);
+            match output.dropped_signal {
+                Some(line) if is_passing => error = Some(Error::DroppedSignal(line)),
+                line => report
+                    .not_checked
+                    .extend(line.map(|it| format!("The effect of a dropped signal: {it}"))),
             }
         }
         if error.is_none() && report.replayed > 0 {
-            let limits = "Code that no run has reached, and the arguments of activities.";
+            let limits = "Code that no run has reached or that follows a new local activity, and the arguments of activities.";
             report.not_checked.push(limits.to_owned());
         }
         report.error = error.map(|error| error.to_string());
@@ -136,16 +122,21 @@ async fn replay(
         }
         scan.note(format!("The namespace {namespace}, which the worker also polls."));
     }
-    let (count, names) = source.elsewhere(&queues.done).await?;
-    if count > 0 {
-        let (runs, names) = (counted(count, source.noun()), names.join(", "));
+    for name in stand_in.shared_queues() {
         scan.note(format!(
-            "{runs} on other task queues, such as {names}. --task-queue makes one required."
+            "A second worker on {name}, with another SDK or version than the first."
         ));
     }
-    if source.server().is_none() && scan.is_empty() {
-        return Err(Error::NoFileReplayed);
+    let (count, names) = source.elsewhere(&queues.done).await?;
+    if count == 0 {
+        return Ok(());
     }
+    let others = format!("{} on other task queues: {names}", counted(count, source.noun()));
+    // A worker with a mistyped task queue must not pass.
+    if scan.is_empty() && (options.task_queues.is_empty() || source.server().is_none()) {
+        return Err(Error::OnlyElsewhere { polled: queues.done.join(", "), others });
+    }
+    scan.note(others + ".");
     Ok(())
 }
 

@@ -21,8 +21,12 @@ pub enum Error {
     NoHistory { path: PathBuf, cause: String },
     #[error("{} has no .json file", .0.display())]
     NoFiles(PathBuf),
-    #[error("none of the files is of a task queue that the worker polls")]
-    NoFileReplayed,
+    #[error(
+        "nothing was checked: {polled} has no runs, though the check found {others}; to accept an empty queue of a server, name it with --task-queue"
+    )]
+    OnlyElsewhere { polled: String, others: String },
+    #[error("--query matches no run at all, open or closed; is it mistyped?")]
+    NoMatch,
     #[error("the history of {workflow_id} cannot be used: {cause}")]
     BadHistory { workflow_id: String, cause: String },
     #[error("the stand-in cannot listen at {address}: {cause}")]
@@ -57,6 +61,10 @@ pub enum Error {
         precise(*.timeout)
     )]
     NoAnswer { workflow_id: String, timeout: Duration },
+    #[error(
+        "the worker has dropped a recorded signal, so its run may wait for ever. If the old code drops it too, exclude the run with --query. It said: {0}"
+    )]
+    DroppedSignal(String),
     #[error("a signal has interrupted the check")]
     Interrupted,
 }

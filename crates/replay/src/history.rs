@@ -13,6 +13,8 @@ pub(crate) enum Malformed {
     NoStart,
     #[error("it lacks event {0}")]
     Gap(i64),
+    #[error("event {0} lacks the attributes of its type")]
+    Attributes(i64),
 }
 
 #[derive(Debug)]
@@ -36,6 +38,9 @@ impl Run {
         };
         if let Some((id, _)) = (1..).zip(&events).find(|(id, event)| event.event_id != *id) {
             return Err(Malformed::Gap(id));
+        }
+        if let Some(event) = events.iter().find(|event| !is_whole(event)) {
+            return Err(Malformed::Attributes(event.event_id));
         }
         Ok(Self {
             execution: execution.unwrap_or_else(|| execution_in(start, &events)),
@@ -125,7 +130,11 @@ impl Run {
         for attributes in self.events.iter().filter_map(|event| event.attributes.as_ref()) {
             match attributes {
                 Attributes::WorkflowTaskCompletedEventAttributes(it) => last = Some(it),
-                Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(_) => return None,
+                Attributes::WorkflowExecutionOptionsUpdatedEventAttributes(it)
+                    if it.versioning_override.is_some() =>
+                {
+                    return None;
+                }
                 _ => {}
             }
         }
@@ -133,6 +142,11 @@ impl Run {
         let version = last.deployment_version.as_ref()?;
         Some(format!("{}:{}", version.deployment_name, version.build_id))
     }
+}
+
+fn is_whole(event: &HistoryEvent) -> bool {
+    event.worker_may_ignore
+        || event.attributes.as_ref().is_some_and(|it| it.kind() == event.event_type())
 }
 
 fn execution_in(

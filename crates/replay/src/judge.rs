@@ -4,15 +4,16 @@ use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::time::Duration;
 
+use proto::temporal::api::enums::v1::EventType;
 use sdk_failures::{Place, failure, said};
 use tokio::sync::Mutex;
 
 use crate::answer::{Answer, Fault};
 use crate::error::Result;
 use crate::history::Run;
-use crate::path::Path;
-use crate::probe::{Form, Probe, REPLAY};
-use crate::sentinel;
+use crate::path::PathDigest;
+use crate::probe::{Form, Probe};
+use crate::sentinel::{self, REPLAY};
 use crate::stand_in::Queue;
 use crate::step::{Step, command_of};
 
@@ -38,14 +39,14 @@ pub(crate) struct Difference {
 /// A mismatch that has been located. Other runs have it too, if they begin alike and fail alike.
 struct Known {
     length: usize,
-    prefix: Option<Path>,
+    prefix: Option<PathDigest>,
     group: String,
     difference: Difference,
 }
 
 /// The judge for one task queue.
 pub(crate) struct Judge<'a> {
-    queue: &'a Queue,
+    pub(crate) queue: &'a Queue,
     form: Cell<Form>,
     /// For a worker with which the usual forms do not work.
     fallback: Form,
@@ -82,7 +83,7 @@ impl<'a> Judge<'a> {
             ends.pop();
         }
         let found = self.judge_recorded(run, &ends).await?;
-        if found.as_ref().is_some_and(|found| found.fault.is_some()) {
+        if found.as_ref().is_some_and(|found| found.fault.is_some() && !found.may_be_intended) {
             return Ok(found);
         }
         match (close, run.with_pending()) {
@@ -95,15 +96,17 @@ impl<'a> Judge<'a> {
     async fn judge_recorded(&self, run: &Arc<Run>, ends: &[usize]) -> Result<Option<Difference>> {
         let Some(&length) = ends.last() else { return Ok(None) };
         let answer = self.ask(run, length).await?;
-        // The old code may have been about to take the same steps. The small SDK also commits in the middle of its work.
-        let is_busy = run.is_busy_at(length)
-            || (self.form.get() == Form::ReplayQuery && length < run.events.len());
-        let now = answer.first_step().filter(|_| !is_busy);
+        // The old code may have been about to do the same. The small SDK commits after each step, and then goes on.
+        let has_more = self.form.get() == Form::ReplayQuery && length < run.events.len();
+        let is_after_step = run.events[length - 1].event_type() == EventType::MarkerRecorded;
+        let is_busy = run.is_busy_at(length) || (has_more && is_after_step);
+        let now = answer.first_step().filter(|_| !is_busy && !has_more);
         let now = self.with_name(run, length, now).await?;
         match answer.fault {
             Some(fault) if fault.is_mismatch => self.locate(run, ends, fault).await.map(Some),
-            Some(fault) if !(fault.fails_run && is_busy) => Ok(Some(Difference::of(fault))),
-            _ => Ok(now.map(|now| Difference { now: Some(now), ..Difference::default() })),
+            Some(fault) if is_busy => Ok(Some(Difference::beyond_history(fault))),
+            Some(fault) => Ok(Some(Difference::of(fault))),
+            None => Ok(now.map(|now| Difference { now: Some(now), ..Difference::default() })),
         }
     }
 
@@ -112,10 +115,7 @@ impl<'a> Judge<'a> {
         let fault = self.ask(run, length).await?.fault;
         // In replay mode, new patches and side effects miss their markers.
         let fault = fault.filter(|it| !it.is_mismatch && !it.says(said::is_unsupported_version));
-        Ok(fault.map(|fault| Difference {
-            may_be_intended: fault.fails_run && !fault.says(said::is_bug_that_fails_run),
-            ..Difference::of(fault)
-        }))
+        Ok(fault.map(Difference::beyond_history))
     }
 
     async fn judge_close(&self, run: &Arc<Run>, close: Step) -> Result<Option<Difference>> {
@@ -138,14 +138,14 @@ impl<'a> Judge<'a> {
         let _searching = self.searching.lock().await;
         let group = fault.group();
         let applies =
-            |it: &&Known| it.group == group && it.prefix == Path::of_prefix(run, it.length);
+            |it: &&Known| it.group == group && it.prefix == PathDigest::of_prefix(run, it.length);
         if let Some(known) = self.known.borrow().iter().find(applies) {
             return Ok(known.difference.clone());
         }
         let (length, difference) = self.search(run, ends, fault).await?;
         let mut known = self.known.borrow_mut();
         known.truncate(KNOWN_MAX);
-        let prefix = Path::of_prefix(run, length);
+        let prefix = PathDigest::of_prefix(run, length);
         known.insert(0, Known { length, prefix, group, difference: difference.clone() });
         Ok(difference)
     }
@@ -220,16 +220,25 @@ impl<'a> Judge<'a> {
         let Some(nameless) = step.filter(|_| self.form.get() == Form::CoreSentinel) else {
             return Ok(step.cloned());
         };
-        let quoted = async |id: Option<String>| -> Result<Option<String>> {
-            let Some(decoy) = id.and_then(|id| sentinel::decoy(nameless.kind, id)) else {
-                return Ok(None);
-            };
-            let reply = self.queue.send(Probe::with_decoy(run, length, decoy)).await?;
-            let fault = Answer::of(reply, Form::PlainTask).fault.unwrap_or_default();
-            Ok(sentinel::quoted_by_core(&fault.failure.message).map(str::to_owned))
+        let name = match self.ask_decoy(run, length, nameless, REPLAY.to_owned()).await? {
+            Some(id) => self.ask_decoy(run, length, nameless, id).await?,
+            None => None,
         };
-        let id = quoted(Some(REPLAY.to_owned())).await?;
-        Ok(Some(Step::new(nameless.kind, &quoted(id).await?.unwrap_or_default())))
+        Ok(Some(Step::new(nameless.kind, &name.unwrap_or_default())))
+    }
+
+    /// What the core quotes of its own command.
+    async fn ask_decoy(
+        &self,
+        run: &Arc<Run>,
+        length: usize,
+        step: &Step,
+        id: String,
+    ) -> Result<Option<String>> {
+        let Some(decoy) = sentinel::decoy(step.kind, id) else { return Ok(None) };
+        let reply = self.queue.send(Probe::with_decoy(run, length, decoy)).await?;
+        let fault = Answer::of(reply, Form::PlainTask).fault.unwrap_or_default();
+        Ok(sentinel::quoted_by_core(&fault.failure.message).map(str::to_owned))
     }
 
     async fn ask(&self, run: &Arc<Run>, length: usize) -> Result<Answer> {
@@ -257,6 +266,11 @@ impl<'a> Judge<'a> {
 }
 
 impl Difference {
+    fn beyond_history(fault: Fault) -> Self {
+        let may_be_intended = fault.fails_run && !fault.says(said::is_bug_that_fails_run);
+        Self { may_be_intended, ..Self::of(fault) }
+    }
+
     fn of(fault: Fault) -> Self {
         let traces =
             Vec::from_iter(failure::chain(&fault.failure).map(|it| it.stack_trace.as_str()));

@@ -17,6 +17,7 @@ mod code_search;
 mod error;
 mod history;
 mod judge;
+mod options;
 mod path;
 mod probe;
 mod report;
@@ -33,8 +34,9 @@ mod worker;
 
 use proto::temporal::api::workflowservice::v1 as api;
 
-pub use self::check::{Options, Progress, check};
+pub use self::check::check;
 pub use self::error::Error;
+pub use self::options::{Options, Progress};
 pub use self::report::{Effect, Finding, Outcome, Report};
 pub use self::source::{Files, Selection, Server, Source};
 pub use self::worker::Program;

@@ -3,6 +3,7 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use proto::temporal::api::common::v1::Payloads;
+use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use ring::digest::{Context, SHA256};
@@ -10,18 +11,18 @@ use sdk_failures::small;
 use serde_json::Value;
 
 use crate::history::{Run, concerns_code};
-use crate::step::Step;
+use crate::step::{Step, command_of};
 
 /// A digest of a run's commands, and of the kinds of events between them. It is part of the names of saved files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Path(pub(crate) [u8; 12]);
+pub(crate) struct PathDigest(pub(crate) [u8; 12]);
 
-impl Path {
+impl PathDigest {
     pub(crate) fn of(run: &Run) -> Self {
         let (recorded, pending) = run.events.split_at(run.recorded());
         let mut digest = Digest::of(run, recorded);
         digest.add(if run.is_stuck() { "stuck" } else { "pending" });
-        digest.add_events(pending);
+        digest.add_events(run, pending);
         digest.add(&run.pinned_version().unwrap_or_default());
         digest.finish()
     }
@@ -39,7 +40,7 @@ impl Digest {
         let mut digest = Self(Context::new(&SHA256));
         digest.add(&run.task_queue);
         digest.add(&run.workflow_type);
-        digest.add_events(events);
+        digest.add_events(run, events);
         digest
     }
 
@@ -49,23 +50,47 @@ impl Digest {
         self.0.update(&[0xff]);
     }
 
-    fn add_events(&mut self, events: &[HistoryEvent]) {
-        for event in events.iter().filter(|event| concerns_code(event)) {
-            self.0.update(&event.event_type.to_le_bytes());
-            self.add(&Step::of_event(event).map(|step| step.name).unwrap_or_default());
-            self.add(detail(event).unwrap_or_default());
+    /// Parallel work ends in any order. If that has made a difference, the next commands show it.
+    fn add_events(&mut self, run: &Run, events: &[HistoryEvent]) {
+        let are_inputs = |one: &HistoryEvent, next: &HistoryEvent| {
+            command_of(one).or(command_of(next)).is_none()
+        };
+        for chunk in events.chunk_by(are_inputs) {
+            let relevant = chunk.iter().filter(|event| concerns_code(event));
+            let mut parts =
+                Vec::from_iter(relevant.map(|it| (it.event_type, step_name(run, it), detail(it))));
+            parts.sort();
+            for (kind, name, detail) in parts {
+                self.0.update(&kind.to_le_bytes());
+                self.add(&name.unwrap_or_default());
+                self.add(detail.unwrap_or_default());
+            }
         }
     }
 
-    fn finish(self) -> Path {
-        Path(self.0.finish().as_ref().first_chunk().copied().unwrap_or_default())
+    fn finish(self) -> PathDigest {
+        PathDigest(self.0.finish().as_ref().first_chunk().copied().unwrap_or_default())
     }
+}
+
+/// The name of the step that an event records, or whose result it is.
+fn step_name(run: &Run, event: &HistoryEvent) -> Option<String> {
+    let attributes = event.attributes.as_ref()?;
+    let origin = attributes.scheduled_event_id().or(attributes.initiated_event_id());
+    let index = usize::try_from(origin.unwrap_or(event.event_id)).ok()?.checked_sub(1)?;
+    Some(Step::of_event(run.events.get(index)?)?.name)
 }
 
 /// What tells branches of the code apart, besides the name of a step.
 fn detail(event: &HistoryEvent) -> Option<&str> {
     match event.attributes.as_ref()? {
         Attributes::WorkflowExecutionSignaledEventAttributes(it) => Some(&it.signal_name),
+        Attributes::ActivityTaskFailedEventAttributes(it) => {
+            match it.failure.as_ref()?.failure_info.as_ref()? {
+                FailureInfo::ApplicationFailureInfo(error) => Some(&error.r#type),
+                _ => None,
+            }
+        }
         // Other SDKs have random ids.
         Attributes::TimerStartedEventAttributes(it) => {
             small::Timer::read(&it.timer_id).map(|_| it.timer_id.as_str())
@@ -99,6 +124,9 @@ fn received(event: &HistoryEvent) -> Option<&Payloads> {
         Attributes::WorkflowExecutionSignaledEventAttributes(it) => it.input.as_ref(),
         Attributes::ActivityTaskCompletedEventAttributes(it) => it.result.as_ref(),
         Attributes::ChildWorkflowExecutionCompletedEventAttributes(it) => it.result.as_ref(),
+        Attributes::WorkflowExecutionUpdateAcceptedEventAttributes(it) => {
+            it.accepted_request.as_ref()?.input.as_ref()?.args.as_ref()
+        }
         Attributes::MarkerRecordedEventAttributes(it) => it.details.get("result"),
         _ => None,
     }

@@ -14,10 +14,9 @@ use proto::temporal::api::history::v1::{
 use proto::temporal::api::query::v1::WorkflowQuery;
 
 use crate::history::{Run, is_of_task};
+use crate::sentinel::REPLAY;
 use crate::{api, sentinel};
 
-/// The query of the small SDK, and the key by which the sentinel is recognised in a message.
-pub(crate) const REPLAY: &str = "__steadfast_replay";
 /// Below the 4 MiB that gRPC accepts by default.
 const PAGE_BYTES_MAX: usize = 3 << 20;
 

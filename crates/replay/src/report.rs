@@ -1,5 +1,7 @@
 //! The result of a check, in sentences and as JSON (docs/reference/replay.md#json).
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+
 use sdk_failures::{failure, said};
 use serde::Serialize;
 
@@ -44,7 +46,7 @@ pub struct Report {
     pub refused_calls: Vec<String>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub enum Effect {
@@ -89,7 +91,7 @@ pub struct Example {
     pub run_id: String,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, Hash)]
 enum Reason {
     NewStep,
     PendingFailure,
@@ -122,9 +124,13 @@ impl Report {
             (Outcome::Breaks, format!("The new code breaks {bound}{broken} of {runs} ({extent})."))
         } else if self.runs == 0 {
             let queues = self.task_queues.join(", ");
-            (Outcome::Fits, format!("Nothing was replayed: there is no such {noun} on {queues}."))
+            (Outcome::Fits, format!("Nothing was replayed: {queues} has no {noun} for this check."))
         } else {
-            (Outcome::Fits, format!("The new code fits {runs} ({extent})."))
+            let notices = match self.findings.len() {
+                0 => String::new(),
+                count => format!(", with {}", text::counted(count, "notice")),
+            };
+            (Outcome::Fits, format!("The new code fits {runs}{notices} ({extent})."))
         };
     }
 }
@@ -165,10 +171,18 @@ impl Finding {
     }
 
     /// What findings have in common if they are one. In a loop, the same change shows at different steps.
-    pub(crate) fn key(&self) -> String {
+    pub(crate) fn key(&self) -> u64 {
         let Self { workflow_type, effect, recorded, now, place, reason, .. } = self;
         let state = (self.is_stuck_already, self.are_closed);
-        format!("{:?}", (workflow_type, effect, recorded, now, place, reason, state))
+        BuildHasherDefault::<DefaultHasher>::new().hash_one((
+            workflow_type,
+            effect,
+            recorded,
+            now,
+            place,
+            reason,
+            state,
+        ))
     }
 
     pub(crate) fn add(&mut self, run: &Run, step: Option<usize>) {
@@ -189,7 +203,7 @@ impl Finding {
             Effect::Stops if self.is_stuck_already => "would stay stuck",
             Effect::Stops => "would stop",
             Effect::Fails => "would fail",
-            Effect::Changes if self.reason == Reason::PendingFailure => "would fail",
+            Effect::Changes if self.reason == Reason::PendingFailure => "may fail",
             Effect::Changes => "would not break, but would do something new",
         };
         let (runs, name, cause) = (number(self.runs), &self.workflow_type, self.cause());
@@ -234,6 +248,9 @@ fn remedy(reason: &Reason, difference: &Difference, sdk: Sdk) -> Option<String> 
     let text = match reason {
         _ if lacks_patch => {
             "Keep the patch, and the branch that these runs took, until they have closed."
+        }
+        _ if difference.fault.as_ref().is_some_and(|fault| fault.says(said::is_blocked)) => {
+            "Move the blocking call into an activity. If the code has none, this machine is too busy."
         }
         Reason::UnknownType => {
             "Keep the type registered under this name until these runs have closed."

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use proto::temporal::api::common::v1::WorkflowExecution;
 
-use crate::path::Path;
+use crate::path::PathDigest;
 
 /// So many runs of each path are replayed in any case.
 const FIRST: u64 = 4;
@@ -16,7 +16,7 @@ pub(crate) type Verdict = Option<usize>;
 
 #[derive(Default)]
 pub(crate) struct Sample {
-    paths: HashMap<Path, Vec<Group>>,
+    paths: HashMap<PathDigest, Vec<Group>>,
 }
 
 /// The runs of a path whose data has one shape.
@@ -31,7 +31,7 @@ struct Group {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct GroupId(pub(crate) Path, usize);
+pub(crate) struct GroupId(pub(crate) PathDigest, usize);
 
 /// What a group contributes to a finding.
 #[derive(Debug, PartialEq, Eq)]
@@ -47,14 +47,14 @@ impl Sample {
         self.paths.len()
     }
 
-    pub(crate) fn has(&self, path: Path) -> bool {
+    pub(crate) fn has(&self, path: PathDigest) -> bool {
         self.paths.contains_key(&path)
     }
 
     /// Counts a run. Returns its group if it is to be replayed.
     pub(crate) fn add(
         &mut self,
-        path: Path,
+        path: PathDigest,
         shape: u64,
         run: &WorkflowExecution,
         takes_all: bool,

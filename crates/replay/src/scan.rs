@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use futures_util::{TryStreamExt as _, stream};
 
-use crate::check::{Options, Progress};
 use crate::code_search;
 use crate::error::Result;
 use crate::history::Run;
 use crate::judge::{Difference, Judge};
-use crate::path::{self, Path};
+use crate::options::{Options, Progress};
+use crate::path::{self, PathDigest};
 use crate::probe::Form;
 use crate::report::{Finding, Report, counted};
 use crate::sample::{GroupId, Sample};
@@ -35,7 +35,7 @@ struct Tally {
     report: Report,
     sample: Sample,
     /// The index of each finding, by its key.
-    findings: HashMap<String, usize>,
+    findings: HashMap<u64, usize>,
     /// The count of runs, by their type and by whether they are closed.
     totals: HashMap<(String, bool), u64>,
     /// What the source files have said about a workflow type and a new step.
@@ -44,10 +44,9 @@ struct Tally {
     expected: u64,
     /// Runs that were listed, but whose history is gone.
     missing: u64,
+    /// Runs that no worker has begun.
+    unbegun: u64,
 }
-
-/// Who replays the runs of a task queue. A scan that only saves has none.
-type Worker<'w> = Option<(&'w Queue, &'w Judge<'w>)>;
 
 impl<'a> Scan<'a> {
     pub(crate) fn new(
@@ -66,12 +65,15 @@ impl<'a> Scan<'a> {
     pub(crate) async fn replay(&self, queue: &Queue) -> Result<()> {
         let judge = &Judge::new(queue, self.options.allows_local_activities);
         self.tally.borrow_mut().report.task_queues.push(queue.name.clone());
-        self.visit_all(Some(&queue.name), Some((queue, judge))).await?;
+        self.visit_all(Some(&queue.name), Some(judge)).await?;
         let oldest = self.tally.borrow_mut().sample.take_oldest();
-        let replay_oldest = |(group, execution)| async move {
+        let replay_oldest = |(group, execution): (GroupId, _)| async move {
             match self.source.read(&Entry::of_server(execution, None)).await? {
-                Some(loaded) => self.judge(&loaded.run, group, (queue, judge)).await,
-                None => Ok(()),
+                Some(loaded) if PathDigest::of(&loaded.run) == group.0 => {
+                    self.judge(&loaded.run, group, judge).await
+                }
+                // It has moved on since it was counted.
+                _ => Ok(()),
             }
         };
         stream::iter(oldest.into_iter().map(Ok))
@@ -92,16 +94,17 @@ impl<'a> Scan<'a> {
         self.tally.borrow().listed == 0
     }
 
-    async fn visit_all(&self, queue: Option<&str>, worker: Worker<'_>) -> Result<()> {
+    /// A scan that only saves has no judge.
+    async fn visit_all(&self, queue: Option<&str>, judge: Option<&Judge<'_>>) -> Result<()> {
         let (count, entries) = self.source.list(queue).await?;
         self.tally.borrow_mut().expected += count;
-        entries.try_for_each_concurrent(CONCURRENCY, |entry| self.visit(entry, worker)).await
+        entries.try_for_each_concurrent(CONCURRENCY, |entry| self.visit(entry, judge)).await
     }
 
-    async fn visit(&self, entry: Entry, worker: Worker<'_>) -> Result<()> {
+    async fn visit(&self, entry: Entry, judge: Option<&Judge<'_>>) -> Result<()> {
         self.tally.borrow_mut().listed += 1;
         self.show_progress();
-        if worker.is_some_and(|(queue, _)| !queue.serves(entry.pinned_version.as_deref())) {
+        if judge.is_some_and(|judge| !judge.queue.serves(entry.pinned_version.as_deref())) {
             self.tally.borrow_mut().report.pinned += 1;
             return Ok(());
         }
@@ -109,34 +112,30 @@ impl<'a> Scan<'a> {
             self.tally.borrow_mut().missing += 1;
             return Ok(());
         };
-        let path = Path::of(&loaded.run);
+        let path = PathDigest::of(&loaded.run);
         if !self.tally.borrow().sample.has(path) {
             self.keep(&loaded.run, path)?;
         }
-        match self.count(&loaded.run, path).zip(worker) {
-            Some((group, worker)) => self.judge(&loaded.run, group, worker).await,
+        match self.count(&loaded.run, path).zip(judge) {
+            Some((group, judge)) => self.judge(&loaded.run, group, judge).await,
             None => Ok(()),
         }
     }
 
     /// Returns the run's group if it is to be replayed.
-    fn count(&self, run: &Run, path: Path) -> Option<GroupId> {
+    fn count(&self, run: &Run, path: PathDigest) -> Option<GroupId> {
         let mut tally = self.tally.borrow_mut();
         tally.report.runs += 1;
+        tally.unbegun += u64::from(run.recorded() == 0);
         *tally.totals.entry((run.workflow_type.clone(), run.is_closed())).or_default() += 1;
         let takes_all = self.options.replays_all || self.source.server().is_none();
         tally.sample.add(path, path::shape(run), &run.execution, takes_all)
     }
 
-    async fn judge(
-        &self,
-        run: &Arc<Run>,
-        group: GroupId,
-        (queue, judge): (&Queue, &Judge<'_>),
-    ) -> Result<()> {
+    async fn judge(&self, run: &Arc<Run>, group: GroupId, judge: &Judge<'_>) -> Result<()> {
         let difference = judge.judge(run).await?;
-        let finding =
-            difference.map(|it| Finding::new(run, self.with_place(it, run, queue), queue.sdk));
+        let finding = difference
+            .map(|it| Finding::new(run, self.with_place(it, run, judge.queue), judge.queue.sdk));
         // The saved history of a path must show what the server's runs show.
         if finding.as_ref().is_some_and(Finding::breaks) {
             self.keep(run, group.0)?;
@@ -161,7 +160,7 @@ impl<'a> Scan<'a> {
         difference
     }
 
-    fn keep(&self, run: &Run, path: Path) -> Result<()> {
+    fn keep(&self, run: &Run, path: PathDigest) -> Result<()> {
         self.options.save_to.as_ref().map_or(Ok(()), |folder| save(folder, run, path))
     }
 
@@ -172,7 +171,7 @@ impl<'a> Scan<'a> {
     }
 
     pub(crate) fn finish(self) -> Report {
-        let Tally { mut report, sample, totals, missing, .. } = self.tally.into_inner();
+        let Tally { mut report, sample, totals, missing, unbegun, .. } = self.tally.into_inner();
         report.paths = sample.paths() as u64;
         for share in sample.shares() {
             report.findings[share.finding].runs += share.runs;
@@ -185,6 +184,7 @@ impl<'a> Scan<'a> {
         let skipped = if report.replayed > 0 { report.runs - report.replayed } else { 0 };
         let omissions = [
             (report.pinned, "pinned to another version, which this worker would not get."),
+            (unbegun, "without a first step yet, which any order of steps fits."),
             (missing, "deleted during the check."),
             (
                 skipped,

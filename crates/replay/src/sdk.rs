@@ -53,6 +53,6 @@ impl Sdk {
     }
 
     pub(crate) fn remedy(self) -> String {
-        format!("Put the change behind {}, and keep the old code in the other branch.", self.patch)
+        format!("Put the change behind {}, so that these runs keep their old steps.", self.patch)
     }
 }

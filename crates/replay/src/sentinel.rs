@@ -9,8 +9,10 @@ use proto::temporal::api::history::v1 as event;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use sdk_failures::said;
 
-use crate::probe::REPLAY;
 use crate::step::Step;
+
+/// The query of the small SDK, and the key by which the sentinel is recognised in a message.
+pub(crate) const REPLAY: &str = "__steadfast_replay";
 
 /// How the core's messages name the state machines of commands. The first that a message has applies.
 const MACHINES: [(&str, CommandType); 13] = [
@@ -29,6 +31,9 @@ const MACHINES: [(&str, CommandType); 13] = [
     ("UpsertWorkflowSearchAttributesMachine", CommandType::UpsertWorkflowSearchAttributes),
 ];
 
+/// More than the changes of search attributes that code would make in a row.
+const SPARE_SENTINELS: usize = 8;
+
 /// No server records a rejected update, and no command matches one. Go may skip it, and then fails at the memo. If the code has
 /// changed its memo too, Go fails at the search attributes.
 pub(crate) fn events() -> Vec<Attributes> {
@@ -44,7 +49,7 @@ pub(crate) fn events() -> Vec<Attributes> {
         search_attributes: Some(SearchAttributes::default()),
         ..Default::default()
     };
-    [vec![rejection.into(), memo.into()], vec![attributes.into(); 8]].concat()
+    [vec![rejection.into(), memo.into()], vec![attributes.into(); SPARE_SENTINELS]].concat()
 }
 
 pub(crate) fn is_named_in(message: &str) -> bool {

@@ -7,11 +7,11 @@ use proto::temporal::api::history::v1 as event;
 use proto::temporal::api::history::v1::history_event::Attributes;
 
 use crate::history::Run;
-use crate::path::Path;
+use crate::path::PathDigest;
 use crate::probe::{Form, Probe};
 use crate::sample::{Sample, Share};
 
-/// A run with an event for each word. An unknown word schedules an activity of that name.
+/// A run with an event for each word. A number completes the activity of that event, and an unknown word schedules an activity of that name.
 fn run(story: &str) -> Run {
     let story = format!("start {story}").replace("task", "scheduled started completed");
     let events =
@@ -32,6 +32,11 @@ fn attributes(word: &str) -> Attributes {
         "completed" => event::WorkflowTaskCompletedEventAttributes::default().into(),
         "timeout" => event::WorkflowTaskTimedOutEventAttributes::default().into(),
         "signal" => event::WorkflowExecutionSignaledEventAttributes::default().into(),
+        "5" | "6" => event::ActivityTaskCompletedEventAttributes {
+            scheduled_event_id: word.parse().unwrap(),
+            ..Default::default()
+        }
+        .into(),
         "end" => event::WorkflowExecutionCompletedEventAttributes::default().into(),
         name => {
             let activity_type = Some(ActivityType { name: name.to_owned() });
@@ -43,10 +48,12 @@ fn attributes(word: &str) -> Attributes {
 
 #[test]
 fn a_path_has_commands_and_signals_but_no_retries_of_tasks() {
-    let path = |story| Path::of(&run(story));
+    let path = |story| PathDigest::of(&run(story));
     assert_eq!(path("task reserve"), path("scheduled started timeout task reserve"));
     assert_ne!(path("task reserve"), path("task charge"));
     assert_ne!(path("task reserve"), path("task reserve signal task"));
+    assert_ne!(path("task reserve charge 5 task"), path("task reserve charge 6 task"));
+    assert_eq!(path("task reserve charge 5 task 6 task"), path("task reserve charge 6 5 task"));
     assert_ne!(path("task signal task"), path("task signal scheduled"));
 }
 
@@ -74,7 +81,8 @@ fn a_run_that_closes_during_the_check_counts_as_it_was_before() {
 #[test]
 fn a_sample_counts_for_its_group_only_if_it_agrees() {
     let (mut sample, run) = (Sample::default(), WorkflowExecution::default());
-    let taken = Vec::from_iter((0..1000).filter_map(|_| sample.add(Path([0; 12]), 0, &run, false)));
+    let taken =
+        Vec::from_iter((0..1000).filter_map(|_| sample.add(PathDigest([0; 12]), 0, &run, false)));
     assert_eq!((taken.len(), sample.take_oldest().len()), (7, 1));
     sample.record(taken[0], Some(0));
     assert_eq!(

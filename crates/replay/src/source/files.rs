@@ -13,6 +13,7 @@ use serde_json::value::RawValue;
 use super::Entry;
 use crate::error::{Error, Result};
 use crate::history::Run;
+use crate::path::PathDigest;
 
 type Cause = Box<dyn std::error::Error>;
 /// Reads one event from JSON.
@@ -120,7 +121,7 @@ fn json_files(folder: &Path) -> Result<Vec<PathBuf>> {
 }
 
 /// Writes the file of a path, or replaces it. A full disk leaves no partial history.
-pub(crate) fn save(folder: &Path, run: &Run, path: crate::path::Path) -> Result<()> {
+pub(crate) fn save(folder: &Path, run: &Run, path: PathDigest) -> Result<()> {
     const NAME_CHARS_MAX: usize = 60;
     let letters = run.workflow_type.chars().take(NAME_CHARS_MAX);
     let name =

@@ -81,7 +81,7 @@ impl Source {
     }
 
     /// How many runs are on other task queues than these, and some of their names.
-    pub(crate) async fn elsewhere(&self, queues: &[String]) -> Result<(u64, Vec<String>)> {
+    pub(crate) async fn elsewhere(&self, queues: &[String]) -> Result<(u64, String)> {
         const NAMES_MAX: usize = 5;
         let (count, mut names) = match self {
             Self::Server(server) => server.elsewhere(queues).await?,
@@ -89,7 +89,8 @@ impl Source {
         };
         names.sort();
         names.dedup();
+        let more = if names.len() > NAMES_MAX { " and more" } else { "" };
         names.truncate(NAMES_MAX);
-        Ok((count, names))
+        Ok((count, names.join(", ") + more))
     }
 }

@@ -62,12 +62,10 @@ impl Server {
         explain: Box<dyn Fn(&Status) -> String>,
     ) -> Result<Self> {
         let query = selection.query.filter(|query| !query.trim().is_empty());
-        let names_status =
-            |query: &String| query.contains("ExecutionStatus") || query.contains("CloseTime");
         let mut server = Self {
             client: client.for_namespace(&selection.namespace).named("steadfast-replay"),
             namespace: NamespaceInfo::default(),
-            only_open: !selection.includes_closed && !query.as_ref().is_some_and(names_status),
+            only_open: !selection.includes_closed && !query.as_deref().is_some_and(names_status),
             conditions: Vec::new(),
             // The first call is not repeated, so that a wrong flag shows at once.
             retry_timeout: Duration::ZERO,
@@ -82,7 +80,10 @@ impl Server {
             server.conditions.push(server.open_condition().await?.to_owned());
         }
         if let Some(query) = query {
-            server.page(&query, Bytes::new(), 1).await?;
+            let page = server.page(&query, Bytes::new(), 1).await?;
+            if page.executions.is_empty() && page.next_page_token.is_empty() {
+                return Err(Error::NoMatch);
+            }
             server.conditions.push(format!("({query})"));
         }
         Ok(server)
@@ -197,6 +198,14 @@ impl Server {
             backoff.sleep().await;
         }
     }
+}
+
+/// Whether a filter chooses between open and closed runs itself.
+fn names_status(query: &str) -> bool {
+    let outside_quotes = query.split(['\'', '"']).step_by(2);
+    let mut words =
+        outside_quotes.flat_map(|part| part.split(|letter: char| !letter.is_alphanumeric()));
+    words.any(|word| matches!(word, "ExecutionStatus" | "CloseTime"))
 }
 
 fn quoted(text: &str) -> String {

@@ -92,15 +92,19 @@ impl StandIn {
         request: api::PollWorkflowTaskQueueRequest,
         sdk: Sdk,
     ) -> Option<Arc<Queue>> {
-        let polled = request.task_queue.as_ref().filter(|it| it.kind() != TaskQueueKind::Sticky)?;
+        request.task_queue.as_ref().filter(|it| it.kind() != TaskQueueKind::Sticky)?;
+        let polled = Arc::new(Queue::new(request, sdk, Arc::clone(&self.tasks), self.timeout));
         let is_polled =
-            |it: &&Arc<Queue>| it.name == polled.name && it.namespace == request.namespace;
-        if let Some(known) = self.seen.borrow().queues.iter().find(is_polled) {
-            return (known.sdk == sdk).then(|| Arc::clone(known));
+            |it: &&Arc<Queue>| it.name == polled.name && it.namespace == polled.namespace;
+        let Some(known) = self.seen.borrow().queues.iter().find(is_polled).cloned() else {
+            self.seen.send_modify(|seen| seen.queues.push(Arc::clone(&polled)));
+            return Some(polled);
+        };
+        if known.sdk != polled.sdk || known.version != polled.version {
+            self.seen.send_modify(|seen| seen.shared_queues.extend([polled.name.clone()]));
+            return None;
         }
-        let queue = Arc::new(Queue::new(request, sdk, Arc::clone(&self.tasks), self.timeout));
-        self.seen.send_modify(|seen| seen.queues.push(Arc::clone(&queue)));
-        Some(queue)
+        Some(known)
     }
 
     async fn end_of_poll(&self) {
@@ -169,6 +173,7 @@ fn system_info() -> api::GetSystemInfoResponse {
         capabilities: Some(api::get_system_info_response::Capabilities {
             signal_and_query_header: true,
             internal_error_differentiation: true,
+            activity_failure_include_heartbeat: true,
             supports_schedules: true,
             encoded_failure_attributes: true,
             build_id_based_versioning: true,

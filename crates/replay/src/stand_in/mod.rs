@@ -38,6 +38,7 @@ struct Seen {
     has_tls: bool,
     is_over: bool,
     queues: Vec<Arc<Queue>>,
+    shared_queues: BTreeSet<String>,
     refused_calls: BTreeSet<String>,
 }
 
@@ -90,6 +91,11 @@ impl StandIn {
     /// The namespaces in which workers poll.
     pub(crate) fn namespaces(&self) -> BTreeSet<String> {
         self.seen.borrow().queues.iter().map(|queue| queue.namespace.clone()).collect()
+    }
+
+    /// The task queues on which a second kind of worker polls in vain.
+    pub(crate) fn shared_queues(&self) -> BTreeSet<String> {
+        self.seen.borrow().shared_queues.clone()
     }
 
     pub(crate) fn refused_calls(&self) -> Vec<String> {

@@ -22,7 +22,7 @@ pub(crate) struct Queue {
     pub(crate) name: String,
     pub(crate) sdk: Sdk,
     /// The worker's deployment and build, if it is versioned.
-    version: Option<(String, String)>,
+    pub(super) version: Option<(String, String)>,
     timeout: Duration,
     tasks: Arc<Tasks>,
     sender: mpsc::UnboundedSender<u64>,

@@ -13,7 +13,7 @@ const ADDRESSES: [&str; 5] = [
 ];
 const NAMESPACES: [&str; 2] = ["TEMPORAL_NAMESPACE", "STEADFAST_NAMESPACE"];
 /// The same program may process jobs or functions, and must not get real ones.
-const URLS: [&str; 2] = ["STEADFAST_URL", "INNGEST_BASE_URL"];
+const URLS: [&str; 3] = ["STEADFAST_URL", "STEADFAST_JOBS_URL", "INNGEST_BASE_URL"];
 /// A key or a certificate would turn TLS on, and would open the real server.
 const CREDENTIAL_PREFIXES: [&str; 3] = ["TEMPORAL_API_KEY", "STEADFAST_API_KEY", "TEMPORAL_TLS"];
 

@@ -4,12 +4,13 @@
 use std::collections::HashSet;
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
-use std::path::Path;
 use std::time::Duration;
 
-use nix::unistd::{Pid, getpgid};
+use super::family::Family;
 
-const INTERVAL: Duration = Duration::from_millis(5);
+/// The intervals between looks. A program that has called the stand-in may still have a second connection.
+pub(super) const AT_START: Duration = Duration::from_millis(5);
+pub(super) const LATER: Duration = Duration::from_millis(100);
 
 pub(super) struct Guard {
     server: Vec<SocketAddr>,
@@ -22,21 +23,25 @@ impl Guard {
         Self { server: addresses.into_iter().flatten().filter(|it| *it != stand_in).collect() }
     }
 
-    /// Returns when a process of this group has a connection to the server.
-    pub(super) async fn connection_of(&self, group: Option<Pid>) -> SocketAddr {
+    /// Returns when a process of this family has a connection to the server.
+    pub(super) async fn connection_of(
+        &self,
+        family: Option<Family>,
+        interval: Duration,
+    ) -> SocketAddr {
         let mut examined = HashSet::new();
         loop {
             let mut connections = self.connections();
             connections.retain(|(_, inode)| examined.insert(inode.clone()));
             if !connections.is_empty() {
-                let sockets = sockets_of(group);
+                let sockets = sockets_of(family);
                 if let Some((address, _)) =
                     connections.iter().find(|(_, inode)| sockets.contains(inode))
                 {
                     return *address;
                 }
             }
-            tokio::time::sleep(INTERVAL).await;
+            tokio::time::sleep(interval).await;
         }
     }
 
@@ -64,13 +69,9 @@ fn connection(row: &str) -> Option<(SocketAddr, String)> {
     Some((SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?), columns.nth(6)?.to_owned()))
 }
 
-fn sockets_of(group: Option<Pid>) -> HashSet<String> {
-    let entries = |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten();
-    let members = entries(Path::new("/proc")).filter(|process| {
-        let id = process.file_name().to_string_lossy().parse().map(Pid::from_raw);
-        id.is_ok_and(|id| getpgid(Some(id)).ok() == group)
-    });
-    let files = members.flat_map(|process| entries(&process.path().join("fd")));
+fn sockets_of(family: Option<Family>) -> HashSet<String> {
+    let members = family.into_iter().flat_map(Family::members);
+    let files = members.flat_map(|id| fs::read_dir(format!("/proc/{id}/fd"))).flatten().flatten();
     let targets = files.filter_map(|file| fs::read_link(file.path()).ok());
     targets
         .filter_map(|it| Some(it.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.to_owned()))

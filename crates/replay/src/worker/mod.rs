@@ -1,13 +1,14 @@
 //! The user's worker program as a child process: its start, its output and its end.
 //!
 //! - `environment`: the variables that lead it to the stand-in. `guard`: notices if it goes to the real server all the same.
+//! - `family`: its processes. `output`: what they print.
 
 mod environment;
+mod family;
 mod guard;
+mod output;
 
-use std::collections::VecDeque;
 use std::ffi::OsString;
-use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -15,21 +16,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::sync::{Mutex, lock};
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
-use tokio::io::{AsyncRead, AsyncReadExt as _};
+use nix::sys::signal::Signal;
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use self::family::Family;
 use self::guard::Guard;
+use self::output::{Output, read};
 use crate::error::{Error, Result};
 use crate::stand_in::StandIn;
 
 /// The time between SIGTERM and SIGKILL. The worker has no real work to finish.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
-const OUTPUT_BYTES_MAX: usize = 8 << 10;
-const OUTPUT_LINES_MAX: usize = 20;
 
 pub struct Program {
     pub name: OsString,
@@ -48,16 +47,13 @@ impl Program {
     }
 }
 
-type Output = Arc<Mutex<VecDeque<u8>>>;
-
 pub(crate) struct Process {
     child: Child,
     name: String,
-    /// A command such as `npm start` or `go run` has the worker as a child, so signals go to a process group.
-    group: Option<Pid>,
+    /// `None` once it is stopped.
+    family: Option<Family>,
     guard: Guard,
-    /// The end of its output.
-    output: Output,
+    output: Arc<Mutex<Output>>,
     readers: JoinSet<()>,
 }
 
@@ -72,26 +68,27 @@ impl Process {
             environment::of_worker(std::env::vars_os(), &program.real_server, stand_in, namespace);
         let mut command = Command::new(&program.name);
         command.args(&program.arguments).env_clear().envs(variables).process_group(0);
+        command.env(family::MARK, std::process::id().to_string());
         // Some workers end when their input does, so that stays open.
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let name = program.name.to_string_lossy().into_owned();
         let mut child =
             command.spawn().map_err(|cause| Error::Start { program: name.clone(), cause })?;
-        let (output, mut readers) = (Output::default(), JoinSet::new());
+        let (output, mut readers) = (Arc::default(), JoinSet::new());
         readers.spawn(read(child.stdout.take(), Arc::clone(&output), program.shows_output));
         readers.spawn(read(child.stderr.take(), Arc::clone(&output), program.shows_output));
-        let group = child.id().map(|id| Pid::from_raw(id.cast_signed()));
-        Ok(Self { child, name, group, guard, output, readers })
+        let family = child.id().map(Family::of);
+        Ok(Self { child, name, family, guard, output, readers })
     }
 
-    /// Returns when the worker has ended, or has gone to the real server in place of the stand-in.
-    pub(crate) async fn fault(&mut self, stand_in: &StandIn) -> Error {
+    /// Returns when the worker has ended, or has gone to the real server.
+    pub(crate) async fn supervise(&mut self, stand_in: &StandIn) -> Error {
         // `wait` would close it.
         let _input = self.child.stdin.take();
         let strays = async {
             tokio::select! {
-                address = self.guard.connection_of(self.group) => address,
-                () = stand_in.first_call() => std::future::pending().await,
+                address = self.guard.connection_of(self.family, guard::AT_START) => address,
+                () = stand_in.first_call() => self.guard.connection_of(self.family, guard::LATER).await,
             }
         };
         tokio::select! {
@@ -106,37 +103,27 @@ impl Process {
         }
     }
 
-    /// Ends all its processes, and returns the last lines of their output.
-    pub(crate) async fn stop(mut self) -> Vec<String> {
+    /// Ends all its processes.
+    pub(crate) async fn stop(mut self) -> Output {
         self.signal(Signal::SIGTERM);
         // The pipes close with the last process.
         let ended = async { while self.readers.join_next().await.is_some() {} };
         let _ = timeout(STOP_TIMEOUT, ended).await;
         self.signal(Signal::SIGKILL);
+        self.family = None;
         let _ = timeout(STOP_TIMEOUT, self.child.wait()).await;
-        let text = String::from_utf8_lossy(lock(&self.output).make_contiguous()).into_owned();
-        let mut lines = Vec::from_iter(text.lines().map(str::to_owned));
-        lines.split_off(lines.len().saturating_sub(OUTPUT_LINES_MAX))
+        std::mem::take(&mut lock(&self.output))
     }
 
     fn signal(&self, signal: Signal) {
-        // All its processes may have ended.
-        let _ = self.group.map(|group| killpg(group, signal));
+        if let Some(family) = self.family {
+            family.signal(signal);
+        }
     }
 }
 
-async fn read(pipe: Option<impl AsyncRead + Unpin>, output: Output, shows_output: bool) {
-    let Some(mut pipe) = pipe else { return };
-    let mut buffer = vec![0; OUTPUT_BYTES_MAX];
-    while let Ok(count @ 1..) = pipe.read(&mut buffer).await {
-        if shows_output {
-            // If nobody reads it, there is nobody to tell.
-            let _ = std::io::stderr().write_all(&buffer[..count]);
-            continue;
-        }
-        let mut output = lock(&output);
-        output.extend(&buffer[..count]);
-        let excess = output.len().saturating_sub(OUTPUT_BYTES_MAX);
-        output.drain(..excess);
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.signal(Signal::SIGKILL);
     }
 }

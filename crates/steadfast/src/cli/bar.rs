@@ -56,8 +56,8 @@ impl Bar {
         if let Ok(style) = ProgressStyle::with_template(template) {
             self.0.set_style(style.progress_chars("=> ").tick_chars("-\\|/ "));
         }
-        self.0.set_prefix(doing.to_owned());
         self.0.set_length(length.unwrap_or(0));
+        self.0.set_prefix(doing.to_owned());
     }
 }
 

@@ -3,9 +3,11 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::ExitCode;
 
+use console::strip_ansi_codes;
 use replay::{
     Files, Finding, Options, Outcome, Program, Progress, Report, Selection, Server, Source,
 };
+use tokio::signal::unix::{SignalKind, signal};
 use transfer::{Progress as _, Total};
 
 use super::bar::Bar;
@@ -27,6 +29,14 @@ pub(super) async fn replay(asked: &ReplayCommand, style: Style) -> Result<ExitCo
         TextOrJson::Json => print(&(serde_json::to_string_pretty(&report)? + "\n"))?,
         TextOrJson::Text => print(&page(&report, style))?,
     };
+    if let Some(folder) =
+        asked.save.as_ref().filter(|_| report.runs > 0).and_then(|it| it.canonicalize().ok())
+    {
+        remark(&format!(
+            "The histories, with their inputs and results, are in {}\n",
+            folder.display()
+        ));
+    }
     if let Some(error) = &report.error {
         remark(&list("The worker's last output:", &report.worker_output));
         remark(&format!("error: {}\n", printable(error)));
@@ -53,7 +63,14 @@ async fn check(asked: &ReplayCommand) -> Result<Report> {
         _ => bar.begin("Starting the worker", Total::Unmeasured),
     };
     let mut signals = StopSignals::watch().map_err(CommandError::Interrupts)?;
-    Ok(replay::check(&source, &options, &show, Box::pin(signals.next())).await)
+    let mut hangup = signal(SignalKind::hangup()).map_err(CommandError::Interrupts)?;
+    let interrupt = async {
+        tokio::select! {
+            () = signals.next() => {}
+            _ = hangup.recv() => {}
+        }
+    };
+    Ok(replay::check(&source, &options, &show, Box::pin(interrupt)).await)
 }
 
 fn options(asked: &ReplayCommand) -> Result<Options> {
@@ -133,6 +150,8 @@ fn list(heading: &str, lines: &[String]) -> String {
     if lines.is_empty() {
         return String::new();
     }
-    let lines = lines.iter().map(|line| format!("  {}\n", printable(&line.replace('\t', "    "))));
+    let lines = lines
+        .iter()
+        .map(|line| format!("  {}\n", printable(&strip_ansi_codes(line).replace('\t', "    "))));
     format!("{heading}\n{}\n", String::from_iter(lines))
 }

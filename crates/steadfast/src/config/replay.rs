@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 
 use super::calling::Calling;
 use super::span::parse_span;
@@ -39,7 +40,7 @@ pub(crate) struct ReplayCommand {
     pub closed: bool,
 
     /// Only this task queue, which the worker must poll. Repeatable.
-    #[arg(short, long, value_name = "NAME")]
+    #[arg(short, long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub task_queue: Vec<String>,
 
     /// Write one history for each path into this folder. It needs no worker.
@@ -47,10 +48,10 @@ pub(crate) struct ReplayCommand {
     pub save: Option<PathBuf>,
 
     /// Replay these files, or those in these folders. It needs no server.
-    #[arg(long, value_name = "PATH", num_args = 1..)]
+    #[arg(long, value_name = "FILE", num_args = 1..)]
     pub from: Vec<PathBuf>,
 
-    /// How long the worker may take to start and to answer, and how long the server may be away.
+    /// How long the worker may take to start and to answer, and how long the server may be away during the check.
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_span)]
     pub timeout: Duration,
 
@@ -58,7 +59,7 @@ pub(crate) struct ReplayCommand {
     #[arg(long, hide_short_help = true)]
     pub show_worker_output: bool,
 
-    /// For a worker that would get the weaker check: check fully, although a local activity may run.
+    /// Check fully also if the worker cannot be kept from running local activities. The report says when this is needed.
     #[arg(long, hide_short_help = true)]
     pub allow_local_activities: bool,
 

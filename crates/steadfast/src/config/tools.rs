@@ -32,7 +32,7 @@ Examples:
     Work(Box<super::work::Work>),
     /// Before a deploy, find the open workflows that new code would break. Changes nothing.
     ///
-    /// It starts your worker against a stand-in for the server, and has it replay a few runs of each path. No activity runs. The exit
+    /// It starts your worker against a stand-in for the server, and has it replay a few runs of each path (sequence of steps). No activity runs. The exit
     /// code is 0 if all runs fit, 1 if some would break, and 2 if the check is incomplete.
     #[command(after_help = "\
 Examples:

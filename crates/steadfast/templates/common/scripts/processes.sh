@@ -5,7 +5,7 @@ children=()
 
 fail() {
     echo "run: $*" >&2
-    exit 1
+    exit "${failure_code:-1}"
 }
 
 is_running() { kill -0 "$1" 2>/dev/null; }

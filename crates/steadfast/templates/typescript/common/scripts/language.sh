@@ -22,7 +22,7 @@ install_and_compile() {
     supervise node_modules/.bin/tsc || fail "the code does not compile"
 }
 
-exec_worker() { exec node dist/worker.js; }
+exec_worker() { exec node --enable-source-maps dist/worker.js; }
 exec_starter() { exec node dist/start.js; }
 exec_test() { exec node --test --test-reporter=spec dist/*.test.js; }
 test_starts_server() { [[ ${kind-} == workflow || ${kind-} == steps ]]; }
