@@ -25,7 +25,7 @@ pub enum Error {
         "nothing was checked: {polled} has no runs, though the check found {others}; to accept an empty queue of a server, name it with --task-queue"
     )]
     OnlyElsewhere { polled: String, others: String },
-    #[error("--query matches no run at all, open or closed; is it mistyped?")]
+    #[error("--query matches no run at all; if it is not mistyped, --task-queue accepts that")]
     NoMatch,
     #[error("the history of {workflow_id} cannot be used: {cause}")]
     BadHistory { workflow_id: String, cause: String },
@@ -62,7 +62,7 @@ pub enum Error {
     )]
     NoAnswer { workflow_id: String, timeout: Duration },
     #[error(
-        "the worker has dropped a recorded signal, so its run may wait for ever. If the old code drops it too, exclude the run with --query. It said: {0}"
+        "the worker has dropped a recorded signal, so its run may wait for ever. If the old code drops it too, exclude the run with --query, or remove its file. It said: {0}"
     )]
     DroppedSignal(String),
     #[error("a signal has interrupted the check")]

@@ -3,6 +3,7 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use proto::temporal::api::common::v1::Payloads;
+use proto::temporal::api::enums::v1::EventType;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
@@ -59,7 +60,9 @@ impl Digest {
             let relevant = chunk.iter().filter(|event| concerns_code(event));
             let mut parts =
                 Vec::from_iter(relevant.map(|it| (it.event_type, step_name(run, it), detail(it))));
-            parts.sort();
+            // Signals keep their order.
+            let signal = i32::from(EventType::WorkflowExecutionSignaled);
+            parts.sort_by_cached_key(|part| (part.0 != signal).then(|| part.clone()));
             for (kind, name, detail) in parts {
                 self.0.update(&kind.to_le_bytes());
                 self.add(&name.unwrap_or_default());

@@ -98,6 +98,9 @@ impl<'a> Scan<'a> {
     async fn visit_all(&self, queue: Option<&str>, judge: Option<&Judge<'_>>) -> Result<()> {
         let (count, entries) = self.source.list(queue).await?;
         self.tally.borrow_mut().expected += count;
+        if let Some(name) = queue.filter(|_| count == 0) {
+            self.note(format!("The task queue {name}, which has no such runs."));
+        }
         entries.try_for_each_concurrent(CONCURRENCY, |entry| self.visit(entry, judge)).await
     }
 

@@ -37,6 +37,8 @@ pub struct Selection {
     /// A list filter.
     pub query: Option<String>,
     pub includes_closed: bool,
+    /// Otherwise a filter that matches nothing counts as mistyped.
+    pub may_be_empty: bool,
     /// How long a call is repeated while the server is away or limits the rate.
     pub retry_timeout: Duration,
 }
@@ -81,7 +83,8 @@ impl Server {
         }
         if let Some(query) = query {
             let page = server.page(&query, Bytes::new(), 1).await?;
-            if page.executions.is_empty() && page.next_page_token.is_empty() {
+            let is_empty = page.executions.is_empty() && page.next_page_token.is_empty();
+            if is_empty && !selection.may_be_empty {
                 return Err(Error::NoMatch);
             }
             server.conditions.push(format!("({query})"));

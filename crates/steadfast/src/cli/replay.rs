@@ -109,6 +109,7 @@ async fn source(asked: &ReplayCommand) -> Result<Source> {
         namespace: asked.calling.namespace.clone(),
         query: asked.query.as_deref().map(|query| text::typed::plain_quotes(query).into_owned()),
         includes_closed: asked.closed,
+        may_be_empty: !asked.task_queue.is_empty(),
         retry_timeout: asked.timeout,
     };
     let server = Server::open(&client, selection, Box::new(move |status| failure(&remote, status)));
