@@ -10,7 +10,7 @@ use super::family::Family;
 
 /// The intervals between looks. A program that has called the stand-in may still have a second connection.
 pub(super) const AT_START: Duration = Duration::from_millis(5);
-pub(super) const LATER: Duration = Duration::from_millis(100);
+pub(super) const LATER: Duration = Duration::from_millis(250);
 
 pub(super) struct Guard {
     server: Vec<SocketAddr>,
