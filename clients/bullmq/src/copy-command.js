@@ -22,6 +22,8 @@ Usage: steadfast-bullmq-copy --redis redis://HOST:6379 [--url http://HOST:7243] 
   --force           With --undo: do not ask Steadfast, because that server is gone.
 
 Without a QUEUE, it copies all queues. STEADFAST_API_KEY has the key, if the server needs one.
+Without --url, it uses STEADFAST_JOBS_URL or STEADFAST_URL. Without --namespace, it uses STEADFAST_JOBS_NAMESPACE,
+or STEADFAST_NAMESPACE if the URL comes from STEADFAST_URL.
 It exits with 1 if any work stays in Redis, or an old program has changed a copied job there.
 You can stop it and run it again at any time.`;
 

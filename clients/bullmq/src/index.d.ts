@@ -3,9 +3,9 @@ import type { ConnectionOptions as TlsOptions } from 'node:tls';
 import type { BackendFactory, IQueueBackend, Job } from 'bullmq';
 
 export interface SteadfastOptions {
-  /** The server's HTTP port. Default: `STEADFAST_JOBS_URL`, or `http://127.0.0.1:7243`. */
+  /** The server's HTTP port. Default: `STEADFAST_JOBS_URL`, `STEADFAST_URL`, or `http://127.0.0.1:7243`. */
   url?: string;
-  /** Default: `STEADFAST_JOBS_NAMESPACE`, or `default`. */
+  /** Default: `STEADFAST_JOBS_NAMESPACE`, `STEADFAST_NAMESPACE` if the URL comes from `STEADFAST_URL`, or `default`. */
   namespace?: string;
   /** An API key or a JWT. A function is called for each connection. Default: `STEADFAST_API_KEY`. */
   apiKey?: string | (() => string | Promise<string>);

@@ -3,6 +3,7 @@ const { Backend } = require('./backend');
 const { inBatches } = require('./batches');
 const { Connection } = require('./connection');
 const { Databases } = require('./databases');
+const { destination } = require('./destination');
 const { adaptBundled } = require('./libraries');
 const { isDefault, preload, refusesRedis, watchRedis } = require('./preload');
 const { silenceWhileUnused } = require('./redis/guard');
@@ -10,16 +11,9 @@ const { noteQueue } = require('./redis/keys');
 const { handDown, inherited } = require('./sandbox');
 
 /** `isForAll` says whether the factory that this returns is BullMQ's default. Only then do sandboxes get the same. */
-function factoryOf(
-  {
-    url = process.env.STEADFAST_JOBS_URL ?? 'http://127.0.0.1:7243',
-    namespace = process.env.STEADFAST_JOBS_NAMESPACE ?? 'default',
-    apiKey = process.env.STEADFAST_API_KEY,
-    tls,
-    timeoutMs,
-  },
-  isForAll,
-) {
+function factoryOf(settings, isForAll) {
+  const { apiKey = process.env.STEADFAST_API_KEY, tls, timeoutMs } = settings;
+  const { url, namespace } = destination(settings);
   const connection = new Connection({ url, namespace, apiKey, tls, timeoutMs, isSandbox: inherited !== undefined });
   const databases = new Databases();
   const inheritance = () => ({ options: { url, namespace, timeoutMs, ...connection.plainCredentials() }, refusesRedis: refusesRedis() });

@@ -5,6 +5,7 @@ import ssl
 
 from ._backend import SteadfastBackend
 from ._connection import Server
+from ._destination import destination
 from ._errors import RefusedError, UnreachableError, UnsupportedError
 from ._link import ApiKey
 from ._plug import plug_in
@@ -23,8 +24,8 @@ def register(
     """Lets each Queue, Worker, FlowProducer, QueueEvents and QueueEventsProducer that is made from now on use Steadfast.
 
     Args:
-        url: The server's HTTP port. The default is `STEADFAST_JOBS_URL`, or `http://127.0.0.1:7243`.
-        namespace: The default is `STEADFAST_JOBS_NAMESPACE`, or `default`.
+        url: The server's HTTP port. The default is `STEADFAST_JOBS_URL`, `STEADFAST_URL`, or `http://127.0.0.1:7243`.
+        namespace: The default is `STEADFAST_JOBS_NAMESPACE`, `STEADFAST_NAMESPACE` if the URL comes from `STEADFAST_URL`, or `default`.
         api_key: A key or a JWT, or a function that returns one for each new connection. The default is `STEADFAST_API_KEY`.
         tls: For an `https` URL with your own authority, or with a certificate of the client.
         timeout_ms: How long a call of a producer waits for a server that is away. The default is 30 seconds, or 5 minutes
@@ -34,9 +35,10 @@ def register(
         ValueError: An option is wrong.
         RuntimeError: The program has made a queue already, which uses Redis.
     """
+    url, namespace = destination(url, namespace)
     server = Server(
-        url=url or os.environ.get("STEADFAST_JOBS_URL") or "http://127.0.0.1:7243",
-        namespace=namespace or os.environ.get("STEADFAST_JOBS_NAMESPACE") or "default",
+        url=url,
+        namespace=namespace,
         api_key=os.environ.get("STEADFAST_API_KEY") if api_key is None else api_key,
         tls=tls,
         timeout_ms=timeout_ms,
