@@ -4,6 +4,26 @@
 server=
 server_log=.steadfast/server.log
 ui_port=
+address_variable=STEADFAST_ADDRESS
+
+# Leaves the address, the namespace and the key under Temporal's names, which the project's code reads first.
+read_variables() {
+    local namespace=${STEADFAST_NAMESPACE-}
+    local of_server=${STEADFAST_IP-}${STEADFAST_CONFIG-}${STEADFAST_STORE-}${STEADFAST_DB_FILENAME-}${STEADFAST_IN_MEMORY-}
+    # For a server, the variable lists the namespaces to create.
+    if [[ $namespace == *,* || -n $of_server ]]; then namespace=; fi
+    export TEMPORAL_NAMESPACE=${TEMPORAL_NAMESPACE:-${namespace:-default}}
+    if [[ -n ${STEADFAST_NAMESPACE-} && $STEADFAST_NAMESPACE != "$TEMPORAL_NAMESPACE" ]]; then
+        echo "warning: this project uses the namespace $TEMPORAL_NAMESPACE, although STEADFAST_NAMESPACE is $STEADFAST_NAMESPACE;" \
+            "TEMPORAL_NAMESPACE chooses one" >&2
+    fi
+    if [[ -n ${TEMPORAL_ADDRESS-} ]]; then
+        address_variable=TEMPORAL_ADDRESS
+    elif [[ -n ${STEADFAST_ADDRESS-} ]]; then
+        export TEMPORAL_ADDRESS=$STEADFAST_ADDRESS
+    fi
+    if [[ -z ${TEMPORAL_API_KEY-} && -n ${STEADFAST_API_KEY-} ]]; then export TEMPORAL_API_KEY=$STEADFAST_API_KEY; fi
+}
 
 # Sets STEADFAST_BINARY. `steadfast init` has left a link to itself.
 find_program() {
@@ -52,7 +72,7 @@ start_server() {
     server=$!
     until [[ -n $(address_of HTTP) ]]; do
         is_running "$server" || fail "the server did not start: $(grep -m 1 -i error "$server_log" || tail -n 1 "$server_log")" \
-            "(here, TEMPORAL_ADDRESS and STEADFAST_URL choose its ports)"
+            "(here, $address_variable and STEADFAST_URL choose its ports)"
         ((SECONDS < deadline)) || fail "the server is not ready after a minute; its log is $PWD/$server_log"
         sleep 0.1
     done
@@ -90,9 +110,8 @@ start_own_server() {
 # use_server grpc|http: makes sure that a server answers at the address that the project needs.
 use_server() {
     local name address form host port grpc_port http_port
-    export TEMPORAL_NAMESPACE=${TEMPORAL_NAMESPACE:-default}
     case $1 in
-    grpc) name=TEMPORAL_ADDRESS form=127.0.0.1:7233 ;;
+    grpc) name=$address_variable form=127.0.0.1:7233 ;;
     http) name=STEADFAST_URL form=http://127.0.0.1:7243 ;;
     esac
     address=${!name:-$form}

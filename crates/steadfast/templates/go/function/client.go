@@ -16,8 +16,8 @@ import (
 
 var (
 	serverURL  = strings.TrimSuffix(cmp.Or(os.Getenv("STEADFAST_URL"), "http://127.0.0.1:7243"), "/")
-	namespace  = cmp.Or(os.Getenv("TEMPORAL_NAMESPACE"), "default")
-	apiKey     = os.Getenv("TEMPORAL_API_KEY")
+	namespace  = cmp.Or(os.Getenv("TEMPORAL_NAMESPACE"), os.Getenv("STEADFAST_NAMESPACE"), "default")
+	apiKey     = cmp.Or(os.Getenv("TEMPORAL_API_KEY"), os.Getenv("STEADFAST_API_KEY"))
 	signingKey = os.Getenv("INNGEST_SIGNING_KEY")
 )
 

@@ -7,8 +7,8 @@ from urllib.request import Request, urlopen
 import inngest
 
 URL = os.environ.get("STEADFAST_URL") or "http://127.0.0.1:7243"
-NAMESPACE = os.environ.get("TEMPORAL_NAMESPACE") or "default"
-API_KEY = os.environ.get("TEMPORAL_API_KEY")
+NAMESPACE = os.environ.get("TEMPORAL_NAMESPACE") or os.environ.get("STEADFAST_NAMESPACE") or "default"
+API_KEY = os.environ.get("TEMPORAL_API_KEY") or os.environ.get("STEADFAST_API_KEY")
 SIGNING_KEY = os.environ.get("INNGEST_SIGNING_KEY")
 
 client = inngest.Inngest(

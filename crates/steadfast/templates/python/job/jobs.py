@@ -43,12 +43,12 @@ class JobFailed(Exception):
 
 
 class Queue:
-    """A job queue on the server at STEADFAST_URL, in TEMPORAL_NAMESPACE, with the key in TEMPORAL_API_KEY."""
+    """A job queue on the server at STEADFAST_URL, in STEADFAST_NAMESPACE, with the key in STEADFAST_API_KEY. Temporal's names come first."""
 
     def __init__(self, name: str) -> None:
         server = (os.environ.get("STEADFAST_URL") or "http://127.0.0.1:7243").rstrip("/")
-        namespace = os.environ.get("TEMPORAL_NAMESPACE") or "default"
-        key = os.environ.get("TEMPORAL_API_KEY")
+        namespace = os.environ.get("TEMPORAL_NAMESPACE") or os.environ.get("STEADFAST_NAMESPACE") or "default"
+        key = os.environ.get("TEMPORAL_API_KEY") or os.environ.get("STEADFAST_API_KEY")
         self._url = f"{server}/jobs/v1/{quote(namespace, safe='')}/{quote(name, safe='')}"
         self._headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {key}"} if key else {})
 
