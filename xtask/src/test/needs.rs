@@ -83,6 +83,7 @@ pub(super) const GIT: Need = need("git", "command -v git", system("git", "git"))
 pub(super) const HAPROXY: Need =
     need("haproxy", "command -v haproxy", system("haproxy", "haproxy"));
 pub(super) const JQ: Need = need("jq", "command -v jq", system("jq", "jq"));
+pub(super) const NGINX: Need = need("nginx", "command -v nginx", system("nginx", "nginx"));
 pub(super) const OPENSSL: Need =
     need("openssl", "command -v openssl", system("openssl", "openssl"));
 pub(super) const PATRONI: Need =
@@ -111,9 +112,15 @@ pub(super) const ACTIONLINT: Need =
     need("actionlint", "command -v actionlint", Source::Conda("actionlint=1.7.12"));
 pub(super) const CARGO_DENY: Need =
     need("cargo-deny", "cargo deny --version", Source::Conda("cargo-deny=0.19.0"));
+pub(super) const COMPOSE: Need =
+    need("docker-compose", "command -v docker-compose", Source::Conda("docker-compose=5.5.1"));
 pub(super) const ETCD: Need = need("etcd", "command -v etcd", Source::Conda("etcd=3.4.16"));
 pub(super) const HELM: Need =
     need("helm", "command -v helm", Source::Conda("kubernetes-helm=4.2.0"));
+pub(super) const KUBE_APISERVER: Need =
+    need("kube-apiserver", "command -v kube-apiserver", Source::Conda("kubernetes-server=1.34.3"));
+pub(super) const KUBECTL: Need =
+    need("kubectl", "command -v kubectl", Source::Conda("kubernetes-client=1.34.3"));
 pub(crate) const MDBOOK: Need =
     need("mdbook", "mdbook --version | grep -F v0.5.", Source::Conda("mdbook=0.5.2"));
 pub(super) const SEAWEEDFS: Need =
