@@ -1,7 +1,8 @@
 """The systemd unit and its example of a configuration file."""
 
 import re
-import signal
+import shlex
+import subprocess
 
 from own_server import binary
 from programs import ADMIN_KEY, ADMIN_PASSWORD, ROOT, Process, get, own_ip, steadfast, tool
@@ -33,7 +34,9 @@ def test_the_server_starts_reloads_and_stops_as_the_unit_says(tmp_path):
     with Process(arguments, env, f"{tmp_path}{SETTINGS['WorkingDirectory']}") as server:
         server.wait_until(lambda: get(ip, 7243, "/readyz") == 200)
         server.wait_until(lambda: "first admin" in server.output())
-        server.child.send_signal(signal.SIGHUP)
+        reload = shlex.split(SETTINGS["ExecReload"].replace("${MAINPID}", str(server.child.pid)))
+        assert reload[0] == "/bin/sh", "a minimal system may have no other program"
+        subprocess.run(reload, env={"PATH": str(tmp_path)}, check=True)
         assert get(ip, 7243, "/api/v1/namespaces") == 403
         assert get(ip, 7243, "/api/v1/namespaces", key=ADMIN_KEY) == 200
         assert server.terminate(int(SETTINGS["TimeoutStopSec"])) == 0

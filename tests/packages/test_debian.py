@@ -1,10 +1,13 @@
 """The Debian package, which dpkg installs below a folder of the test."""
 
 import filecmp
+import os
 import re
 
 import pytest
 from installed import does_all_work
+from own_server import free_port
+from process import Process
 from user import ROOT, WITHOUT_ROOM, one, passes
 
 pytestmark = pytest.mark.needs("linux")
@@ -12,7 +15,7 @@ pytestmark = pytest.mark.needs("linux")
 
 def test_the_package_installs_upgrades_and_keeps_the_data(user, packages, program, app):
     root = user.home / "root"
-    for folder in ("var/lib/dpkg", "var/lib/steadfast", "etc"):
+    for folder in ("var/lib/dpkg", "etc"):
         (root / folder).mkdir(parents=True)
     for file in ("passwd", "group"):
         (root / "etc" / file).touch()
@@ -47,3 +50,23 @@ def test_a_full_disk_leaves_no_empty_secrets_for_the_next_try(user):
     assert user.run(*WITHOUT_ROOM, "sh", *configure, env=env).returncode != 0
     passes(user.run("sh", *configure, env=env))
     assert "STEADFAST_ADMIN_KEY=" in one(user.home, "etc/steadfast/*").read_text()
+
+
+def test_a_new_machine_restores_a_backup_before_the_first_start(user, program):
+    with Process([program, "dev", "--headless", "--port", str(free_port()), "--http-port", str(free_port())], cwd=user.folder) as old:
+        old.wait_until(old.has_greeted)
+        passes(user.run(program, "backup", "monday.db"))
+    (user.home / "etc/steadfast").mkdir(parents=True)
+    (user.home / "etc/passwd").write_text("steadfast:x:999:998::/var/lib/steadfast:/usr/sbin/nologin\n")
+    configure, env = [ROOT / "deploy/debian/postinst", "configure"], {"DPKG_ROOT": str(user.home)}
+    passes(user.run("sh", *configure, env=env))
+
+    data = user.home / "var/lib/steadfast"
+    passes(user.run(program, "restore", "monday.db", "-f", data / "steadfast.db", "--replace"))
+    owners = {(file.stat().st_uid, file.stat().st_gid) for file in (data, *data.iterdir())}
+    assert owners == {(999, 998) if os.geteuid() == 0 else (os.geteuid(), os.getegid())}
+    assert data.stat().st_mode & 0o777 == 0o700
+
+    data.chmod(0o750)
+    passes(user.run("sh", *configure, "0.1.0", env=env))
+    assert data.stat().st_mode & 0o777 == 0o750, "an upgrade leaves the folder as it is"
