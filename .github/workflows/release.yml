@@ -86,10 +86,11 @@ jobs:
             --label "org.opencontainers.image.revision=$GITHUB_SHA" .
       - name: Start it
         run: |
-          docker run --detach --name server --read-only --cap-drop ALL --volume data:/data \
+          docker run --detach --name server --stop-timeout 75 --read-only --cap-drop ALL --volume data:/data \
             --publish 127.0.0.1:7243:7243 "steadfast:$TARGET" start --db-filename steadfast.db --allow-anyone-full-access
           curl --fail --retry 30 --retry-delay 1 --retry-all-errors http://127.0.0.1:7243/readyz ||
             { docker logs server; exit 1; }
+          timeout 60 sh -c 'until docker inspect --format "{{.State.Health.Status}}" server | grep -qx healthy; do sleep 1; done'
           docker stop server
       - name: Pack
         run: |
@@ -130,6 +131,10 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: mamba-org/setup-micromamba@v3
+      # Each package of the tests has a wheel for this version, also on Intel.
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
       - name: Build and pack
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal

@@ -5,6 +5,8 @@ import subprocess
 import tarfile
 import tomllib
 
+import yaml
+from packaging.requirements import Requirement
 from programs import ROOT, passes, tool
 
 WORKSPACE = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]
@@ -16,6 +18,18 @@ def test_the_dockerfile_passes_lint():
 
 def test_the_workflow_passes_lint():
     passes(tool("actionlint", ".github/workflows/release.yml", ".github/workflows/nightly.yml"))
+
+
+def test_a_workflow_runs_the_readmes_test_command_on_macos():
+    job = yaml.safe_load((ROOT / ".github/workflows/nightly.yml").read_text())["jobs"]["macos"]
+    assert f"```sh\n{job['steps'][-1]['run']}\n```" in (ROOT / "README.md").read_text()
+
+
+def test_intel_macs_get_a_cryptography_that_has_a_wheel():
+    lines = re.findall(r"^cryptography\b.*", (ROOT / "tests/requirements.txt").read_text(), re.MULTILINE)
+    intel = {"sys_platform": "darwin", "platform_machine": "x86_64"}
+    [pin] = [it for it in map(Requirement, lines) if not it.marker or it.marker.evaluate(intel)]
+    assert str(pin.specifier).startswith("==48.")
 
 
 def test_the_scripts_pass_lint():
