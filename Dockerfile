@@ -48,5 +48,7 @@ WORKDIR /data
 ENV STEADFAST_IP=0.0.0.0
 # Workflows (gRPC); jobs, events and functions (HTTP); the cluster; the web UI.
 EXPOSE 7233 7243 7253 8233
+# It finds the port in the server's variables and configuration file. Docker does not restart an unhealthy container.
+HEALTHCHECK --interval=5s --timeout=5s --start-period=5m --retries=3 CMD ["/usr/local/bin/steadfast", "health"]
 ENTRYPOINT ["/usr/local/bin/steadfast"]
 CMD ["start"]
