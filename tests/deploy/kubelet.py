@@ -8,6 +8,32 @@ import yaml
 from programs import Process, get, own_ip, passes, tool
 
 CHART = "deploy/helm/steadfast"
+EVERYTHING = {
+    "postgres": {"clusterName": "jobs"},
+    "site": {"name": "west", "otherSecret": "east", "waits": True},
+    "coldStore": {"urls": ["s3://east/jobs", "s3://west/jobs"], "existingSecret": "buckets"},
+    "tls": {"existingSecret": "tls", "clientCaKey": "ca.crt"},
+    "autoscaling": {"enabled": True},
+    "serviceMonitor": {"enabled": True, "labels": {"release": "a"}, "tlsConfig": {"serverName": "a"}},
+    "ingress": {
+        "ui": {"enabled": True, "host": "jobs.example.com", "path": "/tools/jobs", "tlsSecret": "public", "className": "a"},
+        "grpc": {"enabled": True, "host": "api.example.com", "annotations": {"a": "b"}},
+    },
+    "networkPolicy": {"clients": [{"podSelector": {}}], "scrapers": [{"namespaceSelector": {}}]},
+    "service": {"type": "LoadBalancer", "annotations": {"a": "b"}},
+    "imagePullSecrets": [{"name": "registry"}],
+    "podLabels": {"team": "a", "app.kubernetes.io/version": "mine", "app.kubernetes.io/component": "mine"},
+    "podAnnotations": {"a": "b", "checksum/config": "mine"},
+    "sidecars": [{"name": "proxy", "image": "proxy", "startupProbe": {"tcpSocket": {"port": 5432}}}],
+    "initContainers": [{"name": "fetch", "image": "fetch", "volumeMounts": [{"name": "ca", "mountPath": "/ca"}]}],
+    "nodeSelector": {"a": "b"},
+    "tolerations": [{"operator": "Exists"}],
+    "serviceAccountName": "jobs",
+    "extraEnv": [{"name": "A", "value": "b"}],
+    "extraEnvFrom": [{"secretRef": {"name": "more"}}],
+    "extraVolumes": [{"name": "ca", "secret": {"secretName": "ca"}}],
+    "extraVolumeMounts": [{"name": "ca", "mountPath": "/ca"}],
+}
 
 
 def template(values):

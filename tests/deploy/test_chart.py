@@ -1,43 +1,21 @@
 """The Helm chart: what it renders, and whether the server runs with that."""
 
+import http.client
 import socket
 import tomllib
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 
 import kubernetes_validate
 import pytest
 from certificates import authority
-from kubelet import CHART, Pod, render, template
+from kubelet import CHART, EVERYTHING, Pod, render, template
 from programs import ADMIN_KEY, ADMIN_PASSWORD, ROOT, get, passes, steadfast, tool
 
 DEPLOYMENT = "Deployment/jobs-steadfast"
+JOB = "Job/jobs-steadfast-migrate"
 ADMIN = {"steadfast-admin": {"password": ADMIN_PASSWORD, "api-key": ADMIN_KEY}}
 # Tests stay on loopback.
 ON_OWN_IP = {"listenAddress": "$(POD_IP)"}
-EVERYTHING = {
-    "postgres": {"clusterName": "jobs"},
-    "site": {"name": "west", "otherSecret": "east", "waits": True},
-    "coldStore": {"urls": ["s3://east/jobs", "s3://west/jobs"], "existingSecret": "buckets"},
-    "tls": {"existingSecret": "tls", "clientCaKey": "ca.crt"},
-    "autoscaling": {"enabled": True},
-    "serviceMonitor": {"enabled": True, "labels": {"release": "a"}, "tlsConfig": {"serverName": "a"}},
-    "ingress": {
-        "ui": {"enabled": True, "host": "jobs.example.com", "tlsSecret": "public", "className": "a"},
-        "grpc": {"enabled": True, "host": "api.example.com", "annotations": {"a": "b"}},
-    },
-    "networkPolicy": {"clients": [{"podSelector": {}}], "scrapers": [{"namespaceSelector": {}}]},
-    "service": {"type": "LoadBalancer", "annotations": {"a": "b"}},
-    "imagePullSecrets": [{"name": "registry"}],
-    "podLabels": {"team": "a"},
-    "podAnnotations": {"a": "b"},
-    "nodeSelector": {"a": "b"},
-    "tolerations": [{"operator": "Exists"}],
-    "serviceAccountName": "jobs",
-    "extraEnv": [{"name": "A", "value": "b"}],
-    "extraEnvFrom": [{"secretRef": {"name": "more"}}],
-    "extraVolumes": [{"name": "ca", "secret": {"secretName": "ca"}}],
-    "extraVolumeMounts": [{"name": "ca", "mountPath": "/ca"}],
-}
 
 
 def test_the_chart_passes_lint_and_has_the_servers_version():
@@ -91,13 +69,13 @@ def test_a_site_that_waits_is_upgraded_without_a_migration_or_a_ready_pod(waits)
     variables = spec["template"]["spec"]["containers"][0]["env"]
     assert {"name": "STEADFAST_SITE", "value": "west"} in variables
     assert {"name": "STEADFAST_OTHER_SITE", "valueFrom": {"secretKeyRef": {"name": "east", "key": "url"}}} in variables
-    assert ("Job/jobs-steadfast-migrate" not in objects) == waits
+    assert (JOB not in objects) == waits
     assert spec["strategy"]["rollingUpdate"]["maxUnavailable"] == ("100%" if waits else 0)
 
 
 def test_the_servers_and_the_migration_get_the_cold_store():
     objects = render({"coldStore": EVERYTHING["coldStore"], "extraEnvFrom": EVERYTHING["extraEnvFrom"]})
-    for name in (DEPLOYMENT, "Job/jobs-steadfast-migrate"):
+    for name in (DEPLOYMENT, JOB):
         [container] = objects[name]["spec"]["template"]["spec"]["containers"]
         assert {"name": "STEADFAST_COLD_STORE", "value": "s3://east/jobs,s3://west/jobs"} in container["env"]
         assert container["envFrom"] == [{"secretRef": {"name": name}} for name in ("more", "buckets")]
@@ -110,6 +88,9 @@ def test_the_servers_and_the_migration_get_the_cold_store():
         ({"store": "mysql"}, "store"),
         ({"store": "sqlite", "autoscaling": {"enabled": True}}, "autoscaling needs store: postgres"),
         ({"ingress": {"ui": {"enabled": True}}}, "ingress.ui.host is missing"),
+        ({"ingress": {"ui": {"path": "jobs"}}}, "path"),
+        ({"ingress": {"grpc": {"path": "/jobs"}}}, "path"),
+        ({"sidecars": [{"name": "proxy"}]}, "image"),
         ({"tls": {"clientCaKey": "ca.crt"}}, "needs tls.existingSecret"),
         ({"site": {"otherSecret": "east"}}, "need site.name"),
         ({"store": "sqlite", "site": {"name": "west"}}, "site.name needs store: postgres"),
@@ -133,7 +114,7 @@ def test_the_migration_and_the_replicas_run_on_postgresql(postgres, tmp_path):
     }
     objects = render(ON_OWN_IP | {"config": config, "postgres": {"clusterName": "jobs"}})
     secrets = ADMIN | {"steadfast-postgres": {"url": postgres.url(postgres.create_database())}}
-    with Pod(objects, "Job/jobs-steadfast-migrate", secrets, tmp_path) as job:
+    with Pod(objects, JOB, secrets, tmp_path) as job:
         assert job.child.wait() == 0 and "created the tables" in job.output()
 
     with ExitStack() as running:
@@ -179,3 +160,38 @@ def test_the_server_knows_each_variable_of_the_chart():
         [container] = render(values)[DEPLOYMENT]["spec"]["template"]["spec"]["containers"]
         names = [it["name"] for it in container["env"] if it["name"].startswith("STEADFAST_")]
         assert [name for name in names if name not in known] == []
+
+
+@pytest.mark.parametrize("owner", [DEPLOYMENT, JOB])
+def test_sidecars_start_first_and_end_with_the_pods_only_container(owner):
+    fetch = {"name": "fetch", "image": "fetch", "securityContext": {"runAsUser": 1}}
+    pod = render({"sidecars": EVERYTHING["sidecars"], "initContainers": [fetch]})[owner]["spec"]["template"]["spec"]
+    [main] = pod["containers"]
+    proxy = EVERYTHING["sidecars"][0] | {"restartPolicy": "Always", "securityContext": main["securityContext"]}
+    assert pod["initContainers"] == [proxy, fetch]
+
+
+@pytest.mark.parametrize("field", ["Labels", "Annotations"])
+def test_all_pods_get_the_metadata_and_the_migration_can_leave_a_mesh(field):
+    objects = render({f"pod{field}": {"team": "a", "mesh": "true"}, "postgres": {f"migratePod{field}": {"mesh": "false"}}})
+    found = [objects[owner]["spec"]["template"]["metadata"][field.lower()] for owner in (DEPLOYMENT, JOB)]
+    assert [(it["team"], it["mesh"]) for it in found] == [("a", "true"), ("a", "false")]
+
+
+def test_an_upgrade_may_reuse_values_that_lack_the_newer_ones():
+    postgres = dict.fromkeys(["migratePodLabels", "migratePodAnnotations"])
+    values = {"sidecars": None, "initContainers": None, "postgres": postgres}
+    ui = {"enabled": True, "host": "jobs.example.com"}
+    assert render(values | {"ingress": {"ui": ui | {"path": None}}}) == render({"ingress": {"ui": ui}})
+
+
+@pytest.mark.parametrize("config", [{}, {"ui-url": "https://jobs.example.com"}])
+def test_the_web_ui_is_under_the_path_of_its_ingress(config, tmp_path):
+    ui = {"enabled": True, "host": "jobs.example.com", "path": "/tools/jobs/"}
+    objects = render(ON_OWN_IP | {"store": "sqlite", "ingress": {"ui": ui}, "config": config})
+    assert objects["Ingress/jobs-steadfast-ui"]["spec"]["rules"][0]["http"]["paths"][0]["path"] == "/tools/jobs"
+    with Pod(objects, DEPLOYMENT, ADMIN, tmp_path) as pod:
+        pod.wait_until_ready()
+        with closing(http.client.HTTPConnection(pod.ip, pod.port("ui"))) as browser:
+            browser.request("GET", "/tools/jobs", headers={"Host": ui["host"], "Accept": "text/html"})
+            assert browser.getresponse().headers["Location"].startswith("/tools/jobs/")

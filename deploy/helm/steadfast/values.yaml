@@ -21,6 +21,9 @@ postgres:
   # Run `steadfast migrate` before each install and upgrade.
   migrate: true
   migrateDeadlineSeconds: 1800
+  # For the migration's pod, over podLabels and podAnnotations. For example, sidecar.istio.io/inject: "false".
+  migratePodLabels: {}
+  migratePodAnnotations: {}
 
 # For a second site (docs/operate/second-site.md): install the chart in each, with the same values but for these.
 site:
@@ -82,6 +85,8 @@ ingress:
     className: ""
     annotations: {}
     host: ""
+    # Such as /steadfast. The controller need not rewrite it.
+    path: /
     tlsSecret: ""
   grpc:
     enabled: false
@@ -147,10 +152,14 @@ securityContext:
 
 # Default: spread over machines and zones where possible.
 topologySpreadConstraints: []
-podAnnotations: {}
-podLabels: {}
 
 # The migration's Job gets all of the following, too.
+podAnnotations: {}
+podLabels: {}
+# Containers that run beside the server, such as a database's proxy. They need Kubernetes 1.29.
+sidecars: []
+# They run after the sidecars have started. A container of either list gets securityContext, unless it has its own.
+initContainers: []
 affinity: {}
 nodeSelector: {}
 tolerations: []

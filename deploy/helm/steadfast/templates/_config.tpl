@@ -4,8 +4,12 @@
 {{- include "steadfast.checkConfig" $config -}}
 
 {{- with .Values.ingress.ui -}}
+{{- $path := .path | default "" | trimSuffix "/" -}}
+{{- if and .enabled $path -}}
+{{- $_ := merge $config (dict "ui-public-path" $path) -}}
+{{- end -}}
 {{- if and .enabled (not (hasKey $config "ui-url")) -}}
-{{- $_ := set $config "ui-url" (printf "%s://%s" (empty .tlsSecret | ternary "http" "https") .host) -}}
+{{- $_ := set $config "ui-url" (printf "%s://%s%s" (empty .tlsSecret | ternary "http" "https") .host $path) -}}
 {{- end -}}
 {{- end -}}
 

@@ -22,6 +22,14 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 
+{{/* Takes a list: the context, the component, and labels for it alone. No value replaces a label that selectors use. */}}
+{{- define "steadfast.podLabels" -}}
+{{- $root := index . 0 -}}
+{{- $selected := set (include "steadfast.releaseLabels" $root | fromYaml) "app.kubernetes.io/component" (index . 1) -}}
+{{- $labels := include "steadfast.labels" $root | fromYaml -}}
+{{- mergeOverwrite $labels ($root.Values.podLabels | default dict) (index . 2 | default dict) $selected | toYaml -}}
+{{- end -}}
+
 {{- define "steadfast.metadata" -}}
 name: {{ include "steadfast.fullname" . }}
 namespace: {{ .Release.Namespace | quote }}
@@ -49,6 +57,25 @@ securityContext:
 {{ toYaml (dict $field .) }}
 {{- end }}
 {{- end }}
+{{- if or .Values.sidecars .Values.initContainers }}
+initContainers:
+  {{- include "steadfast.initContainers" . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{/* As an init container that restarts, a sidecar starts before the server, outlasts its drain, and lets a Job end. */}}
+{{- define "steadfast.initContainers" -}}
+{{- $containers := list -}}
+{{- range .Values.sidecars -}}
+{{- $containers = append $containers (set (deepCopy .) "restartPolicy" "Always") -}}
+{{- end -}}
+{{- $containers = concat $containers (deepCopy (.Values.initContainers | default list)) -}}
+{{- range $containers -}}
+{{- if not (hasKey . "securityContext") -}}
+{{- $_ := set . "securityContext" $.Values.securityContext -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $containers -}}
 {{- end -}}
 
 {{/* What their containers share. */}}

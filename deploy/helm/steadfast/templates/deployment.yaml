@@ -43,15 +43,11 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "steadfast.labels" . | nindent 8 }}
-        app.kubernetes.io/component: server
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "steadfast.podLabels" (list . "server" dict) | nindent 8 }}
       annotations:
         # The server reads the file only at its start, so a change must replace the pods.
         checksum/config: {{ include "steadfast.config" . | sha256sum | quote }}
-        {{- with .Values.podAnnotations }}
+        {{- with omit (.Values.podAnnotations | default dict) "checksum/config" }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:

@@ -25,7 +25,7 @@ spec:
     - host: {{ required (printf "ingress.%s.host is missing" $port) $ingress.host | quote }}
       http:
         paths:
-          - path: /
+          - path: {{ $ingress.path | default "" | trimSuffix "/" | default "/" | quote }}
             pathType: Prefix
             backend:
               service:

@@ -17,8 +17,11 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "steadfast.labels" . | nindent 8 }}
-        app.kubernetes.io/component: migration
+        {{- include "steadfast.podLabels" (list . "migration" .Values.postgres.migratePodLabels) | nindent 8 }}
+      {{- with mergeOverwrite (dict) (.Values.podAnnotations | default dict) (.Values.postgres.migratePodAnnotations | default dict) }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       {{- include "steadfast.pod" . | nindent 6 }}
       restartPolicy: Never
