@@ -5,6 +5,7 @@ export interface Server {
   readonly url: string;
   readonly ui: string | undefined;
   readonly greeting: string;
+  readonly log: string;
   stop(): Promise<void>;
   kill(): Promise<void>;
   restart(): Promise<void>;

@@ -50,6 +50,11 @@ class Server {
     return this.#announced('Web UI');
   }
 
+  /** The standard error of all its starts. */
+  get log() {
+    return this.#log;
+  }
+
   async start() {
     this.greeting = '';
     this.#child = this.#spawn();
