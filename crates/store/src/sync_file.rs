@@ -1,4 +1,4 @@
-//! Syncs a copy of a database, which may be on a network share.
+//! Syncs a file, which may be on a network share.
 
 use std::fs::File;
 use std::io;
@@ -11,6 +11,11 @@ use rustix::io::Errno;
 /// Those of the system.
 pub fn sync_file(file: &File) -> io::Result<()> {
     or_plain_sync(file.sync_all(), file)
+}
+
+/// The same for [`File::sync_data`].
+pub(crate) fn sync_data(file: &File) -> io::Result<()> {
+    or_plain_sync(file.sync_data(), file)
 }
 
 fn or_plain_sync(full_sync: io::Result<()>, file: &File) -> io::Result<()> {

@@ -50,7 +50,7 @@ pub(super) async fn finish_deletion(root: &Path, name: PackName) -> object_store
         }
         match std::fs::File::open(folder) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            folder => folder?.sync_all(),
+            folder => store::sync_file(&folder?),
         }
     };
     let finished = tokio::task::spawn_blocking(finish).await?;

@@ -34,7 +34,7 @@ pub(super) async fn append(
             feed.add(AuditFormat::JsonLines.line(entry).into_bytes()).map_err(failed)?;
         }
         if page.next_page_token.is_empty() {
-            return feed.file.sync_all().map_err(failed);
+            return store::sync_file(&feed.file).map_err(failed);
         }
         request.next_page_token = page.next_page_token;
     }

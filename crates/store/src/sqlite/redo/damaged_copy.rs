@@ -26,7 +26,7 @@ impl DamagedCopy {
             Self { partial: beside(database, "-redo.partial"), kept: beside(database, SUFFIX) };
         if !copy.kept.exists() {
             fs::copy(file::path_of(database), &copy.partial)?;
-            OpenOptions::new().write(true).open(&copy.partial)?.sync_all()?;
+            crate::sync_file(&OpenOptions::new().write(true).open(&copy.partial)?)?;
         }
         Ok(copy)
     }

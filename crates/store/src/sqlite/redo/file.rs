@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 use super::super::files::{Id, id};
 use super::super::open::beside;
 use crate::model::Batch;
+use crate::sync_file::{sync_data, sync_file};
 
 /// Disks and the cache of the operating system write this much at once.
 const BLOCK: usize = 4096;
@@ -57,7 +58,7 @@ impl RedoFile {
         // One block at a time. After a larger write, Linux would keep larger pages, and write them whole.
         let filled =
             (0..(2 * SEGMENT + RESERVE) / BLOCK).try_for_each(|_| (&file).write_all(&[0; BLOCK]));
-        if let Err(cause) = filled.and_then(|()| file.sync_all()).and_then(|()| sync_folder(&path))
+        if let Err(cause) = filled.and_then(|()| sync_file(&file)).and_then(|()| sync_folder(&path))
         {
             // On a full disk, the database needs the room.
             remove(database)?;
@@ -83,7 +84,7 @@ impl RedoFile {
     /// Also if the file is no longer in its place, where the next start looks for it.
     pub(super) fn append(&mut self) -> io::Result<()> {
         write_at(&self.file, &self.entry, (start_of(self.generation) + self.end) as u64)?;
-        self.file.sync_data()?;
+        sync_data(&self.file)?;
         self.end += self.entry.len();
         if id(&self.path)? != self.id {
             return Err(io::Error::other("the file was replaced"));
@@ -235,7 +236,7 @@ fn create_like(path: &Path, _: &Path) -> io::Result<File> {
 
 /// Makes the name of a new file durable. Windows does that by itself.
 pub(super) fn sync_folder(file: &Path) -> io::Result<()> {
-    if cfg!(unix) { File::open(file.with_file_name("."))?.sync_all() } else { Ok(()) }
+    if cfg!(unix) { sync_file(&File::open(file.with_file_name("."))?) } else { Ok(()) }
 }
 
 #[cfg(unix)]
