@@ -13,8 +13,8 @@ use http::Request;
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use rpc::connections::{
-    CallExecutor, Connections, Gathering, Listener, Port, STOP_GRACE, STREAM_WINDOW, Stream,
-    WAITING_MAX, accept, with_calls,
+    CallExecutor, Connections, Gathering, Listener, Port, STOP_GRACE, STREAM_WINDOW_MAX, Stream,
+    WAITING_MAX, accept, stream_window, with_calls,
 };
 use tokio::sync::{Semaphore, watch};
 
@@ -25,7 +25,7 @@ use super::{Caller, Frontend};
 const STREAMS_MAX: u32 = 100_000;
 /// How much a connection may send for all messages together. Requests of both priorities that wait for memory keep what
 /// they have sent, and those that have memory must be able to send the rest.
-const CONNECTION_WINDOW: u32 = 2 * WAITING_MAX * STREAM_WINDOW + (8 << 20);
+const CONNECTION_WINDOW: u32 = 2 * WAITING_MAX * STREAM_WINDOW_MAX + (8 << 20);
 /// The size limit of a request's headers in bytes, with 32 more for each header: many small headers cost more than a
 /// long one. A token that lists many groups has about 100 KB.
 pub(super) const HEADERS_MAX: u32 = 512 << 10;
@@ -86,7 +86,7 @@ async fn connection(
         .auto_date_header(false)
         .max_concurrent_streams(STREAMS_MAX)
         .max_header_list_size(HEADERS_MAX)
-        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_stream_window_size(stream_window())
         .initial_connection_window_size(CONNECTION_WINDOW)
         .keep_alive_interval(keep_alive.ping_after)
         .keep_alive_timeout(keep_alive.ping_timeout)

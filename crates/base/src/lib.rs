@@ -12,6 +12,7 @@ pub mod gzip;
 pub mod hash;
 pub mod hosts;
 pub mod memory_budget;
+pub mod memory_limit;
 pub mod offload;
 pub mod secret;
 pub mod sync;

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use base::hash::HashMap;
+use base::memory_limit::scaled;
 use base::sync::{Mutex, lock};
 use engine::values::time::Timestamp;
 use prost::Message;
@@ -194,7 +195,7 @@ impl OfNamespace {
         self.by_age.insert(turn, Arc::clone(&key));
         let worker = Worker { last, bytes, turn, heard_at: now };
         self.workers.insert(key, worker);
-        while self.workers.len() > WORKERS_MAX || self.bytes > BYTES_MAX {
+        while self.workers.len() > WORKERS_MAX || self.bytes > scaled(BYTES_MAX) {
             self.forget_oldest();
         }
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::memory_limit::scaled;
 use tokio::time::Instant;
 
 use crate::format::{Block, Directory, Index, PackName};
@@ -45,7 +46,7 @@ impl Cache {
 
     pub(super) fn put(&mut self, key: Key, item: Item, bytes: usize) {
         let bytes = bytes + ITEM_BYTES;
-        if bytes > BYTES_MAX || self.items.contains_key(&key) {
+        if bytes > scaled(BYTES_MAX) || self.items.contains_key(&key) {
             return;
         }
         self.items.insert(key, item);
@@ -56,7 +57,7 @@ impl Cache {
 
     fn trim(&mut self) {
         while let Some(&(key, read, bytes)) = self.order.front()
-            && (self.bytes > BYTES_MAX || read.elapsed() >= AGE_MAX)
+            && (self.bytes > scaled(BYTES_MAX) || read.elapsed() >= AGE_MAX)
         {
             self.order.pop_front();
             self.items.remove(&key);

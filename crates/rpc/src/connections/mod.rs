@@ -45,6 +45,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use base::memory_limit::scaled;
 use base::sync::{Mutex, lock};
 use bytes::Bytes;
 use clock::Clock;
@@ -62,8 +63,8 @@ pub use open_files::connections_max;
 pub use retirement::{ClientConnection, MayPoll};
 pub use stream::Stream;
 
-/// Bytes of messages that all connections may hold together.
-const HELD_MAX: u64 = 256 << 20;
+/// Bytes of messages that all connections may hold together, with ample memory.
+const HELD_MAX: usize = 256 << 20;
 /// The part of these bytes that strangers may hold together.
 const STRANGERS_MAX: usize = 32 << 20;
 /// How often a message that waits for room looks for stalled connections.
@@ -76,12 +77,21 @@ const LARGE_ROOM: usize = 64 << 20;
 const SMALL_ROOM: usize = 32 << 20;
 /// The largest small message, in bytes.
 const SMALL_MAX: usize = 64 << 10;
-/// How many bytes of a message a client may send before we read it.
-pub const STREAM_WINDOW: u32 = 256 << 10;
+/// How many bytes of a message a client may send before we read it, with ample memory.
+pub const STREAM_WINDOW_MAX: u32 = 256 << 10;
 /// Requests of one priority that may wait for room on a connection.
 pub const WAITING_MAX: u32 = 100;
 /// The most connections of a port, if the system has enough file descriptors. An idle connection takes about 20 KB.
 const CONNECTIONS_MAX: usize = 20_000;
+
+fn held_max() -> u64 {
+    scaled(HELD_MAX) as u64
+}
+
+/// Each request that waits for room takes this much memory. A small message always fits.
+pub fn stream_window() -> u32 {
+    u32::try_from(scaled(STREAM_WINDOW_MAX as usize).max(SMALL_MAX)).unwrap_or(STREAM_WINDOW_MAX)
+}
 
 /// How long a worker whose connection was retired counts as connected, until it polls on the next one.
 const RECONNECT: Duration = Duration::from_secs(60);
@@ -166,7 +176,7 @@ impl Connections {
             freed: Notify::new(),
             checked_at: AtomicU64::new(0),
             turns: Semaphore::new(1),
-            room_for_strangers: Arc::new(Semaphore::new(STRANGERS_MAX)),
+            room_for_strangers: Arc::new(Semaphore::new(scaled(STRANGERS_MAX))),
         })
     }
 
@@ -212,7 +222,7 @@ impl Connections {
             Priority::New => self.unanswered_bytes.load(Ordering::Relaxed),
             Priority::Awaited => 0,
         };
-        held < HELD_MAX.saturating_sub(self.moving_bytes.load(Ordering::Relaxed) + unanswered)
+        held < held_max().saturating_sub(self.moving_bytes.load(Ordering::Relaxed) + unanswered)
     }
 
     fn counter(&self, stage: Stage) -> &AtomicU64 {
@@ -241,7 +251,7 @@ impl Connections {
             .into_iter()
             .flat_map(|port| lock(&port.open).values().cloned().collect::<Vec<_>>())
             .collect();
-        let enough = HELD_MAX / 4 * 3;
+        let enough = held_max() / 4 * 3;
         // Closing those that hold less than their share would not help.
         let share = enough / open.len().max(1) as u64;
         let (stalled, bytes): (Vec<_>, Vec<_>) = open
@@ -332,7 +342,7 @@ impl Connection {
         }
         let _waiting = room.waiting.try_acquire().map_err(|_| NoRoom)?;
         // The client continues to send until its window is full.
-        let _sent = self.count(Stage::Waiting, bytes.min(STREAM_WINDOW as usize), None);
+        let _sent = self.count(Stage::Waiting, bytes.min(stream_window() as usize), None);
         self.wait(room, bytes, priority).await
     }
 
@@ -417,7 +427,7 @@ impl Connection {
         let now = server.now();
         lock(&self.state).buffered.add(bytes, now);
         server.counter(stage).fetch_add(bytes, Ordering::Relaxed);
-        if server.held_bytes() > HELD_MAX {
+        if server.held_bytes() > held_max() {
             server.close_stalled(now);
         }
         Held { bytes, _room: room, stage, connection: self.clone() }

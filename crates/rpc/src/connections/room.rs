@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::memory_limit::scaled;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{LARGE_ROOM, SMALL_MAX, SMALL_ROOM, WAITING_MAX};
@@ -17,8 +18,8 @@ pub(super) struct Room {
 impl Room {
     pub(super) fn new() -> Self {
         Self {
-            small: Arc::new(Semaphore::new(SMALL_ROOM)),
-            large: Arc::new(Semaphore::new(LARGE_ROOM)),
+            small: Arc::new(Semaphore::new(scaled(SMALL_ROOM))),
+            large: Arc::new(Semaphore::new(scaled(LARGE_ROOM))),
             waiting: Semaphore::new(WAITING_MAX as usize),
         }
     }
@@ -26,8 +27,8 @@ impl Room {
     /// The semaphore for a message of this size, and how many permits the message takes: at most all of them.
     fn of(&self, bytes: usize) -> (Arc<Semaphore>, u32) {
         let (room, max) = match bytes <= SMALL_MAX {
-            true => (&self.small, SMALL_ROOM),
-            false => (&self.large, LARGE_ROOM),
+            true => (&self.small, scaled(SMALL_ROOM)),
+            false => (&self.large, scaled(LARGE_ROOM)),
         };
         let taken = u32::try_from(bytes.min(max)).unwrap_or(u32::MAX);
         (room.clone(), taken)

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use base::hash::HashMap;
+use base::memory_limit::scaled;
 use base::sync::{Mutex, lock};
 use engine::workflows::workflow_stream::{Head, Log};
 use proto::temporal::api::enums::v1::ResourceExhaustedCause;
@@ -111,13 +112,13 @@ impl Seat {
         let (count, mut size) = (count.load(Ordering::Relaxed).max(1), 0);
         self.known.send_if_modified(|known| {
             change(&mut known.log);
-            size = known.log.shrink_to((MEMORY_MAX / 4 / count).clamp(KEPT.0, KEPT.1));
+            size = known.log.shrink_to((scaled(MEMORY_MAX) / 4 / count).clamp(KEPT.0, KEPT.1));
             false
         });
         memory.fetch_add(size, Ordering::Relaxed);
         let total = memory.fetch_sub(self.memory, Ordering::Relaxed) - self.memory;
         self.memory = size;
-        if total > MEMORY_MAX && size >= total / count {
+        if total > scaled(MEMORY_MAX) && size >= total / count {
             let message = "the workflow streams that are being read on this node take too much memory; try again later";
             return Err(WireError::exhausted(
                 message.to_owned(),

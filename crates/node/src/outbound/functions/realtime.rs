@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::memory_budget::{MemoryBudget, Share};
+use base::memory_limit::scaled;
 use base::sync::{Mutex, lock};
 use engine::events::functions::json::quoted;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -30,7 +31,7 @@ pub struct Realtime {
 
 impl Default for Realtime {
     fn default() -> Self {
-        Self { all: Arc::default(), backlogs: MemoryBudget::new(NAMESPACE_BACKLOG_MAX) }
+        Self { all: Arc::default(), backlogs: MemoryBudget::new(scaled(NAMESPACE_BACKLOG_MAX)) }
     }
 }
 

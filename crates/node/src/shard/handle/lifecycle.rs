@@ -8,6 +8,7 @@ use base::background::Vital;
 use base::fair_semaphore::FairSemaphore;
 use base::hash::HashMap;
 use base::memory_budget::MemoryBudget;
+use base::memory_limit::scaled;
 use base::sync::{Mutex, lock};
 use clock::Clock;
 use engine::values::downtime::Downtime;
@@ -132,7 +133,7 @@ impl Shards {
             // As much as the caches have by default. When a namespace reaches this, a cache is full and forgets the updates whose callers
             // have disconnected.
             waiting: MemoryBudget::new(options.cache_bytes_max),
-            pinned: MemoryBudget::new(options.cache_bytes_max.max(PINNED_MIN)),
+            pinned: MemoryBudget::new(options.cache_bytes_max.max(scaled(PINNED_MIN))),
             counters: Arc::clone(&counters),
             attempts: attempts.clone(),
             expiry: expiry.clone(),
