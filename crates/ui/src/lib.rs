@@ -8,6 +8,7 @@
 //! - [`routes`]: declares pages, each with the role that it needs.
 //! - [`offers`]: takes out of a page what the visitor may not do.
 //! - [`headers`]: keeps other web sites out.
+//! - [`public_path`]: puts all pages under a path.
 //! - [`frame`]: what is around every page: the search, the navigation, the icons.
 //! - [`pages`]: one file for each page.
 //! - [`audit_export`]: a file to download.
@@ -24,6 +25,7 @@ mod kit;
 mod navigation;
 mod offers;
 mod pages;
+mod public_path;
 mod routes;
 
 pub use audit_export::AuditFormat;
@@ -34,6 +36,7 @@ pub use kit::api::sign_in::{
 pub use kit::api::{Api, Codec, CodecCall, Failure, Visitor};
 pub use kit::forgery::is_same_origin;
 pub use kit::view::{REFRESH, segment};
+pub use public_path::under_path;
 pub use runbooks::Runbook;
 
 use std::sync::Arc;

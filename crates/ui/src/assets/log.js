@@ -19,7 +19,8 @@ async function extendLog(log) {
   const wasAtEnd = showsEnd(log);
   if (text) log.append(text);
   if (wasAtEnd) log.scrollTop = log.scrollHeight;
-  if (next) log.dataset.follow = next;
+  // Only the page knows the public path, so it keeps its own.
+  if (next) log.dataset.follow = log.dataset.follow.split("?")[0] + new URL(next, location.href).search;
   else delete log.dataset.follow;
 }
 

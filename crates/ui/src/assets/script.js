@@ -352,7 +352,7 @@ function select(upToHere) {
 /// The next or the previous one of the list from which the visitor came.
 function neighbour(step) {
   const list = JSON.parse(sessionStorage.getItem(LIST) ?? "[]");
-  const id = (address) => new URL(address, location).pathname.split("/").slice(0, 5).join("/");
+  const id = (address) => new URL(address, location).pathname.split("/").slice(0, base.split("/").length + 2).join("/");
   const at = list.findIndex((address) => id(address) === id(location.href));
   if (at >= 0 && list[at + step]) location.href = list[at + step];
 }
