@@ -309,6 +309,19 @@ impl Provider {
                  as it does if there are too many; let it send only the groups of this application"
             );
         }
+        let (chosen, usual) = (&self.options.claims, ClaimNames::or_default(None, None));
+        let names = [(&chosen.permissions, usual.permissions), (&chosen.groups, usual.groups)];
+        for (missing, _) in
+            names.iter().filter(|(it, usual)| *it != usual && claim(claims, it).is_none())
+        {
+            let present =
+                claims.as_object().into_iter().flat_map(|all| all.keys()).map(String::as_str);
+            tracing::warn!(
+                "{SSO}{name} gets no roles from the claim {missing}, because the ID token and the user info have only {}; \
+                 in Keycloak, turn on \"Add to ID token\" in the claim's mapper",
+                Vec::from_iter(present).join(", ")
+            );
+        }
     }
 
     fn finish_once(&self, state: Digest) -> Result<(), SsoError> {
