@@ -53,3 +53,8 @@ def test_only_commands_for_jobs_warn_of_the_namespace_of_jobs(shell):
 
 def test_the_help_does_not_show_the_key(shell, ours):
     assert ours.secret not in shell.text("job", "add", "--help")
+
+
+def test_an_empty_variable_means_the_default(shell, secured):
+    key = secured.admin.create_key("default:read").secret
+    assert not warnings(shell, "job", "queues", STEADFAST_API_KEY=key, STEADFAST_NAMESPACE="", TEMPORAL_NAMESPACE="")

@@ -2,9 +2,11 @@
 
 import base64
 import json
+import os
 
 import pytest
 from client import refused
+from own_server import Server
 from secured import ADMIN_KEY, Secured, Visitor
 
 WORKFLOW = "/api/v1/namespaces/default/workflows/w"
@@ -92,3 +94,17 @@ def test_the_registry_keeps_no_long_text_that_has_no_meaning(secured, ours):
     for rpc, rule in [("SetEventRule", event_rule), ("SetLimitRule", limit_rule)]:
         reply = ours.rpc(rpc, {"rule": rule}, namespace=ours.namespace, **{"rule.name": "r"})
         assert reply.status == 400 and "an expression has more than" in reply.text
+
+
+def test_a_memory_limit_shrinks_the_cache(tmp_path):
+    """The runs are open and have large memos, so they would all stay in a cache of the usual size."""
+    def growth(limit):
+        with Server("--headless", "--db-filename", tmp_path / limit, "--memory-limit", limit) as server:
+            before = server.megabytes()
+            for number in range(600):
+                memo = {"fields": {"m": {"data": os.urandom(200_000)}}}
+                fields = {"workflow_type": {"name": "t"}, "task_queue": {"name": "q"}, "memo": memo}
+                server.client("StartWorkflowExecution", workflow_id=str(number), request_id=str(number), **fields)
+            return server.megabytes() - before
+
+    assert growth("256Mi") < growth("2Gi") * 2 / 3

@@ -43,7 +43,7 @@ use self::callers::Callers;
 use self::strangers::Strangers;
 pub use codec::{CodecServer, EndpointError};
 pub use json_api::message_from_json;
-pub use pages::PageOptions;
+pub use pages::{PageOptions, split_url};
 
 /// What a port serves besides health and metrics.
 #[derive(Debug, Clone)]
@@ -209,6 +209,7 @@ fn router(
     };
     match &kind {
         PortKind::Pages(options) => {
+            let guarded = ui::under_path(guarded, &options.path);
             pages::protect(pages::accept_own_origin(guarded, options), options)
         }
         PortKind::Api => guarded.merge(streams::router(frontend, callers)),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{AccessOptions, OpenError, SignInOptions};
+use base::memory_limit::scaled;
 use net::tls::{TlsError, TlsOptions};
 use net::web_client::AppTransport;
 use node::CACHE_BYTES_MAX;
@@ -63,7 +64,7 @@ impl Default for Options {
             search_attributes: BTreeMap::new(),
             app_urls: Vec::new(),
             audit_retention: None,
-            cache_bytes_max: CACHE_BYTES_MAX,
+            cache_bytes_max: scaled(CACHE_BYTES_MAX),
             time_skipping: None,
             codec: None,
             ui_url: None,
@@ -86,6 +87,8 @@ pub struct Extras {
     pub growth: api::storage::Settings,
     pub mcp_allows_writes: bool,
     pub is_trial: bool,
+    /// The path under which a proxy shows the web UI. Empty for the root.
+    pub ui_path: String,
 }
 
 /// Makes a server one node of a cluster.

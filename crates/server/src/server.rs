@@ -83,9 +83,9 @@ impl Server {
     async fn start_with_extras(
         mut options: Options,
         store: Arc<dyn Store>,
-        Extras { app_transport, cold, growth, mcp_allows_writes, is_trial }: Extras,
+        Extras { app_transport, cold, growth, mcp_allows_writes, is_trial, ui_path }: Extras,
     ) -> Result<Self, StartError> {
-        let pages = start::page_options(&options)?;
+        let pages = start::page_options(&options, ui_path)?;
         let tls = options.tls.take().map(Tls::open).transpose()?;
         let addresses = start::addresses(&options)?;
         let stored = Stored::open(&mut options, store, cold).await?;

@@ -31,14 +31,15 @@ use crate::dynamic_config::Settings;
 use crate::options::{Options, Ports, StartError};
 use crate::{alerts, drainage};
 
-pub(crate) fn page_options(options: &Options) -> Result<PageOptions, StartError> {
+pub(crate) fn page_options(options: &Options, path: String) -> Result<PageOptions, StartError> {
     let codec = options
         .codec
         .as_ref()
         .map(|codec| CodecServer::new(&codec.endpoint, codec.pass_access_token));
     let codec =
         codec.transpose().map_err(|error| StartError::Codec(error.to_string()))?.map(Arc::new);
-    Ok(PageOptions { codec, url: options.ui_url.clone(), has_tls: options.tls.is_some() })
+    let url = options.ui_url.as_deref().map(|url| http_port::split_url(url).0.to_owned());
+    Ok(PageOptions { codec, url, path, has_tls: options.tls.is_some() })
 }
 
 pub(crate) fn addresses(options: &Options) -> Result<Addresses, StartError> {

@@ -11,6 +11,7 @@ mod alerts;
 mod app_url;
 pub(crate) mod audit;
 pub(crate) mod calling;
+pub(crate) mod client_variables;
 mod cluster;
 pub(crate) mod cold;
 #[cfg(test)]
@@ -21,6 +22,7 @@ pub(crate) mod event_command;
 mod file;
 pub(crate) mod function_command;
 mod growth;
+pub(crate) mod health;
 pub(crate) mod init;
 pub(crate) mod job_command;
 mod log_level;
@@ -44,6 +46,7 @@ mod tests;
 mod tls;
 mod tools;
 mod traces;
+mod ui_address;
 mod values;
 pub(crate) mod work;
 pub(crate) mod workflow_command;
@@ -73,9 +76,7 @@ pub(crate) use self::short_help::short_help;
 use self::tls::TlsFlags;
 pub(crate) use self::tools::{AlertsCommand, Doctor, Mcp, Migrate, Tool};
 use self::traces::TraceFlags;
-use self::values::{
-    parse_ip, parse_origin, parse_search_attribute, parse_setting, parse_truth_value,
-};
+use self::values::{parse_ip, parse_search_attribute, parse_setting, parse_truth_value};
 use crate::server::{AccessOptions, CodecOptions};
 
 /// A durable-execution server for workflows, background jobs and event-driven functions.
@@ -100,6 +101,8 @@ pub(crate) struct CommandLine {
     pub command: Command,
     #[arg(skip)]
     pub from_file: FromFile,
+    #[arg(skip)]
+    pub warnings: Vec<String>,
 }
 
 /// What to do.
@@ -171,7 +174,7 @@ impl CommandLine {
         if arguments.get(1).is_some_and(is_port) {
             arguments.insert(1, "test-server".into());
         }
-        let mut command = Self::complete();
+        let mut command = client_variables::with_fallbacks(Self::complete());
         let typed = arguments.clone();
         let from_file = FromFile::extend(&command, &mut arguments)?;
         let matches = command.try_get_matches_from_mut(arguments);
@@ -193,7 +196,7 @@ impl CommandLine {
                 "steadfast start needs --store postgres://USER@HOST/DATABASE or --db-filename FILE";
             return Err(command.error(ErrorKind::MissingRequiredArgument, text));
         }
-        Ok(Self { from_file, ..line })
+        Ok(Self { from_file, warnings: client_variables::conflicts(&matches), ..line })
     }
 
     fn dev_flags(&self) -> Option<&Dev> {
@@ -339,8 +342,16 @@ pub(crate) struct Dev {
     /// The address under which people reach the web UI, such as https://steadfast.example.com.
     ///
     /// Single sign-on returns to it, and the links of alerts and of `steadfast why` lead to it.
-    #[arg(long, env = "STEADFAST_UI_URL", value_name = "URL", value_parser = parse_origin)]
+    #[arg(long, env = "STEADFAST_UI_URL", value_name = "URL", value_parser = ui_address::parse_url)]
     pub ui_url: Option<String>,
+
+    /// The path under which a proxy shows the web UI, such as /steadfast. Default: the path of --ui-url.
+    #[arg(long, env = "STEADFAST_UI_PUBLIC_PATH", value_name = "PATH", value_parser = ui_address::parse_path)]
+    ui_public_path: Option<String>,
+
+    /// How much memory the server has, such as 512Mi. Below 2Gi, its caches and buffers shrink. Default: the limit of its container.
+    #[arg(long, env = "STEADFAST_MEMORY_LIMIT", value_name = "SIZE", value_parser = growth::parse_size)]
+    pub memory_limit: Option<growth::Size>,
 
     /// A codec server that makes encrypted payloads readable in the web UI, such as https://codec.example.com/{namespace}.
     #[arg(
@@ -476,6 +487,8 @@ impl Dev {
             ip: Ipv4Addr::LOCALHOST.into(),
             ui_ip: None,
             ui_url: None,
+            ui_public_path: None,
+            memory_limit: None,
             ui_codec_endpoint: None,
             ui_codec_pass_access_token: false,
             mcp_allow_writes: false,
@@ -528,6 +541,17 @@ impl Dev {
             None if self.port == 0 => (0, false),
             None => (self.port.checked_add(10).unwrap_or(0), false),
         }
+    }
+
+    /// Empty if the web UI is at the root.
+    pub(crate) fn ui_path(&self) -> &str {
+        let of_url = self.ui_url.as_deref().map(|url| http_port::split_url(url).1);
+        self.ui_public_path.as_deref().or(of_url).unwrap_or_default()
+    }
+
+    /// `--ui-url` with the path.
+    pub(crate) fn public_ui_url(&self) -> Option<String> {
+        Some(http_port::split_url(self.ui_url.as_ref()?).0.to_owned() + self.ui_path())
     }
 
     /// The address and port of the web UI, and whether the user has chosen the port.

@@ -125,7 +125,7 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run pytest tests/agents -n 2"),
     suite("deploy", Nightly, Test, &[LINUX, POSTGRES, OPENSSL, HELM, ACTIONLINT, SYSTEMD, GIT, HAPROXY, COMPOSE, ETCD, KUBE_APISERVER, KUBECTL],
         "tests/run pytest tests/deploy -n 2"),
-    suite("proxy", Nightly, Test, &[LINUX, NGINX, CHROMIUM, JAVA],
+    suite("proxy", Nightly, Test, &[LINUX, NGINX, JAVA],
         "tests/run node --test tests/proxy/*.test.js"),
     suite("runbooks", Nightly, Test, &[LINUX, POSTGRES, TEMPORAL, OPENSSL, PROMETHEUS, SEAWEEDFS, CURL, JQ, SQLITE],
         "tests/run pytest tests/operations -n 4 --dist worksteal -k 'test_runbook_ and not full_disk'"),

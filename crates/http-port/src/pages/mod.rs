@@ -37,8 +37,10 @@ pub(crate) const CLIENT_NAME: &str = "steadfast-ui";
 pub struct PageOptions {
     /// Makes payloads readable.
     pub codec: Option<Arc<CodecServer>>,
-    /// The address under which people reach the pages, without a slash at the end.
+    /// The scheme and the host under which people reach the pages.
     pub url: Option<String>,
+    /// What comes before the path of each page, such as `/steadfast`. Empty for the root.
+    pub path: String,
     /// Whether the port itself uses TLS.
     pub has_tls: bool,
 }
@@ -59,6 +61,11 @@ impl PageOptions {
     }
 }
 
+/// The origin of a URL, and its path.
+pub fn split_url(url: &str) -> (&str, &str) {
+    url.split_at(url.match_indices('/').nth(2).map_or(url.len(), |(at, _)| at))
+}
+
 struct InProcess {
     frontend: Arc<Frontend>,
     codec: Option<Arc<CodecServer>>,
@@ -73,8 +80,10 @@ pub(crate) fn router(frontend: Arc<Frontend>, options: PageOptions) -> Router {
         let (api, pages) = pages.get_or_init(|| {
             let keeps_access_tokens =
                 options.codec.as_ref().is_some_and(|it| it.needs_access_token());
-            let (url, is_secure) = (options.url.clone(), options.is_secure());
-            let visitors = Visitors::new(&frontend, url, is_secure, keeps_access_tokens);
+            let (url, is_secure) =
+                (options.url.clone().map(|url| url + &options.path), options.is_secure());
+            let visitors =
+                Visitors::new(&frontend, url, &options.path, is_secure, keeps_access_tokens);
             let api = Arc::new(InProcess { frontend, codec: options.codec, visitors });
             (Arc::clone(&api), ui::router(api))
         });

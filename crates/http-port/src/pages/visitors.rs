@@ -47,8 +47,9 @@ pub(super) struct Visitors {
     guesses: Arc<Guesses>,
     queue: PasswordQueue,
     cookies: Cookies,
-    /// `--ui-url`.
+    /// `--ui-url`, with `path`.
     url: Option<String>,
+    path: String,
     /// Whether the codec server needs the access tokens of single sign-on.
     keeps_access_tokens: bool,
 }
@@ -67,6 +68,7 @@ impl Visitors {
     pub(super) fn new(
         frontend: &Arc<Frontend>,
         url: Option<String>,
+        path: &str,
         is_secure: bool,
         keeps_access_tokens: bool,
     ) -> Option<Self> {
@@ -79,6 +81,7 @@ impl Visitors {
             queue: PasswordQueue::default(),
             cookies: Cookies { are_secure: is_secure },
             url,
+            path: path.to_owned(),
             keeps_access_tokens,
         })
     }
@@ -238,7 +241,8 @@ impl Visitors {
     fn callback(&self, headers: &HeaderMap) -> String {
         let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
         let scheme = if self.cookies.are_secure { "https" } else { "http" };
-        self.url.clone().unwrap_or_else(|| format!("{scheme}://{host}")) + ui::SSO_CALLBACK
+        self.url.clone().unwrap_or_else(|| format!("{scheme}://{host}{}", self.path))
+            + ui::SSO_CALLBACK
     }
 
     fn provider(&self) -> Result<&Provider, Failure> {
@@ -376,7 +380,7 @@ impl SignIn for Visitors {
 
     fn other_sso_origin(&self, visitor: &Visitor) -> Option<&str> {
         let url = self.url.as_deref().filter(|_| self.has_sso())?;
-        let (_, host) = url.split_once("://")?;
+        let (_, host) = url.strip_suffix(&self.path)?.split_once("://")?;
         let called = visitor.headers.get(HOST)?;
         (!called.as_bytes().eq_ignore_ascii_case(host.as_bytes())).then_some(url)
     }

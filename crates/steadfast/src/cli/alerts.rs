@@ -9,7 +9,7 @@ use crate::config::Dev;
 /// One line for each receiver. The command fails if one of them has not got the alert.
 pub(super) async fn test(dev: &Dev) -> Result<(String, ExitCode)> {
     // Without `--ui-url`, only a running server knows its address.
-    let options = dev.alerts.options(&dev.pings, dev.ui_url.clone())?;
+    let options = dev.alerts.options(&dev.pings, dev.public_ui_url())?;
     let missing = "there is no receiver; give --alert-webhook, --alert-email or --alert-ping";
     let options = options.ok_or(CommandError::Usage(missing))?;
     let outcomes = options.send_test().await;

@@ -18,7 +18,7 @@ use super::json::{self, Json};
 use super::missing;
 use super::page::{Style, printable};
 use crate::config::calling::Calling;
-use crate::config::{Remote, TextOrJson};
+use crate::config::{Remote, TextOrJson, client_variables};
 
 pub(super) struct Context<'a> {
     pub client: Client,
@@ -35,13 +35,12 @@ impl<'a> Context<'a> {
     pub(super) async fn open(calling: &'a Calling, style: Style) -> Result<Self> {
         let Calling { namespace, output, remote } = calling;
         // A suggested command reads the same environment variables.
-        let unless = |value: &str, variable: &str, default: &str| {
-            let own = std::env::var(variable).unwrap_or_else(|_| default.to_owned());
-            (value != own).then(|| value.to_owned())
+        let unless = |value: &str, usual: Option<String>, default: &str| {
+            (value != usual.as_deref().unwrap_or(default)).then(|| value.to_owned())
         };
         let place = Target {
-            namespace: unless(namespace, "TEMPORAL_NAMESPACE", "default"),
-            address: unless(&remote.address, "TEMPORAL_ADDRESS", "127.0.0.1:7233"),
+            namespace: unless(namespace, client_variables::namespace(), "default"),
+            address: unless(&remote.address, client_variables::address(), "127.0.0.1:7233"),
             tls: advice::tls_flags(remote),
             ..Target::default()
         };

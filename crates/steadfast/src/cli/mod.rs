@@ -21,6 +21,7 @@ mod error;
 mod event;
 mod find;
 mod function;
+mod health;
 mod init;
 mod job;
 mod json;
@@ -79,6 +80,9 @@ pub fn main() -> ExitCode {
         }
         Err(error) => return refuse(&explain(&error, &arguments)),
     };
+    for warning in &line.warnings {
+        context::remark(&format!("warning: {}\n", page::printable(warning)));
+    }
     let tool = match line.command {
         Command::Serve(serve) => {
             let (dev, test) = serve.settings();
@@ -160,6 +164,7 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode)> {
             };
             Ok((text, ExitCode::from(u8::from(is_urgent))))
         }
+        Tool::Health(asked) => Ok((wait_for(health::health(asked))??, ExitCode::SUCCESS)),
         Tool::Mcp(flags) => {
             wait_for(mcp::serve(flags))??;
             Ok((String::new(), ExitCode::SUCCESS))

@@ -11,8 +11,6 @@ pub(crate) struct Accepted {
     #[arg(long, hide = true)]
     ui_asset_path: Option<String>,
     #[arg(long, hide = true)]
-    ui_public_path: Option<String>,
-    #[arg(long, hide = true)]
     ui_disable_news_fetch: bool,
     #[arg(long, hide = true)]
     color: Option<String>,
@@ -44,7 +42,6 @@ impl Accepted {
         let given = [
             ("--sqlite-pragma", !self.sqlite_pragma.is_empty()),
             ("--ui-asset-path", self.ui_asset_path.is_some()),
-            ("--ui-public-path", self.ui_public_path.is_some()),
         ];
         let given = given.into_iter().filter(|(_, given)| *given);
         given.map(|(flag, _)| flag).collect()

@@ -25,7 +25,7 @@ pub(crate) struct GrowthFlags {
 
 /// In bytes. A configuration file has it as a string, unlike an integer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Size(u64);
+pub(crate) struct Size(pub u64);
 
 impl GrowthFlags {
     pub(crate) fn settings(&self) -> Settings {
@@ -38,7 +38,7 @@ impl GrowthFlags {
 }
 
 /// A number without a unit is most likely a mistake.
-fn parse_size(text: &str) -> Result<Size, &'static str> {
+pub(super) fn parse_size(text: &str) -> Result<Size, &'static str> {
     text::typed::size(text).map(Size).ok_or("give a size with its unit, such as 500GB or 1.5TiB")
 }
 

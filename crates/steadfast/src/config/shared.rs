@@ -25,7 +25,7 @@ impl Dev {
             ("the flags for sign-in", &access.sign_in),
             ("the flags for the audit log", &self.audit),
             ("the flags for alerts", &self.alerts),
-            ("--ui-url", &self.ui_url),
+            ("--ui-url", &self.public_ui_url()),
         ];
         let groups = groups.map(|(name, value)| (name.to_owned(), format!("{value:?}")));
         let auth = access.is_on().then(|| (AUTH.to_owned(), String::new()));

@@ -28,6 +28,7 @@ const OF_DOCTOR: &[&str] = &["config", "db-filename", "store", "port", "output"]
 const RARE_COMMANDS: &[&str] = &[
     "test-server",
     "server",
+    "health",
     "site",
     "cold",
     "mcp",

@@ -34,7 +34,7 @@ fn the_command_line_of_temporals_server_is_understood() {
     assert_eq!(shown.ui(), Some(([127, 0, 0, 2].into(), 8300, true)));
     assert!(dev.log_config);
     let without_effect = dev.accepted.without_effect();
-    assert_eq!(without_effect, ["--sqlite-pragma", "--ui-public-path"]);
+    assert_eq!(without_effect, ["--sqlite-pragma"]);
 }
 
 #[test]

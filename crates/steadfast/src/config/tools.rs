@@ -77,6 +77,14 @@ Examples:
   steadfast doctor -f /data/app.db --port 7300    what `steadfast dev` with these flags would use")]
     #[command(mut_args = with_output_of_doctor)]
     Doctor(Box<Doctor>),
+    /// Ask whether the server on this machine is ready. Needs no key.
+    ///
+    /// It asks /readyz, with or without TLS, and is the health check of the image. The exit code is 0 if the server is ready, and 1 if not.
+    #[command(after_help = "\
+Examples:
+  steadfast health
+  steadfast health --config /etc/steadfast/steadfast.toml")]
+    Health(super::health::Health),
     /// Create the tables in a PostgreSQL database, or bring them to the version of this program.
     ///
     /// A start creates the tables by itself if there are none. A SQLite file needs no migration. With --cold-store, it also

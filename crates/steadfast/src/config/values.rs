@@ -14,16 +14,6 @@ pub(super) fn parse_ip(text: &str) -> Result<IpAddr, &'static str> {
     }
 }
 
-/// A scheme and a host, without a slash at the end. The pages link to each other from the root, so a path cannot work.
-pub(super) fn parse_origin(text: &str) -> Result<String, &'static str> {
-    let origin = text.trim_end_matches('/').to_ascii_lowercase();
-    let host = origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://"));
-    match host.map(str::parse::<http::uri::Authority>) {
-        Some(Ok(host)) if !host.as_str().contains('@') => Ok(origin),
-        _ => Err("must be http://HOST or https://HOST, with a port or without, and no path"),
-    }
-}
-
 pub(super) fn parse_truth_value(text: &str) -> Result<bool, &'static str> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "t" | "1" | "yes" | "on" => Ok(true),

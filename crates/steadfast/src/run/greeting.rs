@@ -29,7 +29,8 @@ fn greeting(dev: &Dev, database: &str, addresses: &Addresses) -> String {
     let version = env!("CARGO_PKG_VERSION");
     let Addresses { grpc, http, ui, tls } = addresses;
     let origin = |address: SocketAddr| tls::origin(tls.as_deref(), address);
-    let ui = ui.map_or_else(String::new, |ui| format!("Web UI:    {}\n", origin(ui)));
+    let ui =
+        ui.map_or_else(String::new, |ui| format!("Web UI:    {}{}\n", origin(ui), dev.ui_path()));
     let http = origin(*http);
     let grpc = tls.as_ref().map_or_else(
         || grpc.to_string(),

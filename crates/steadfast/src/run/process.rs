@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::waiting::Reason;
+use base::memory_limit;
 use node::time_skipping::TimeSkipping;
 use store::site::Wait;
 use store::survey::CommitObstacle;
@@ -66,6 +67,13 @@ impl Process {
         settings: Settings,
         test: Option<&TestServer>,
     ) -> Result<Self, FlagError> {
+        if let Some(bytes) = dev.memory_limit.map(|size| size.0).or_else(memory_limit::of_cgroup) {
+            tracing::info!(
+                "caches and buffers are sized for a memory limit of {}",
+                text::size(bytes)
+            );
+            memory_limit::set(bytes);
+        }
         dev.sites.check_for_node(&dev.postgres)?;
         Ok(Self {
             postgres: dev.postgres.address()?,
@@ -274,7 +282,9 @@ impl Process {
         let started = async {
             let ports = self.sockets.as_ref().map(Sockets::ports).transpose()?;
             let options = Options { cluster, ports, ..options };
-            let extras = Extras { cold, growth, app_transport: None, mcp_allows_writes, is_trial };
+            let ui_path = self.dev.ui_path().to_owned();
+            let extras =
+                Extras { ui_path, cold, growth, app_transport: None, mcp_allows_writes, is_trial };
             Ok(program::start(options, Arc::clone(&store), extras).await?)
         };
         let started: Result<_, Obstacle> = started.await;
@@ -300,7 +310,7 @@ impl Process {
     /// A trial alerts nobody.
     fn alerts(&self) -> Result<Option<AlertOptions>, FlagError> {
         let dev = &self.dev;
-        let settings = dev.alerts.options(&dev.pings, dev.ui_url.clone())?;
+        let settings = dev.alerts.options(&dev.pings, dev.public_ui_url())?;
         Ok(settings.filter(|_| !dev.trial).map(AlertOptions::from))
     }
 
@@ -319,7 +329,7 @@ impl Process {
             time_skipping: self.test.as_ref().map(|it| TimeSkipping::new(!it.enable_time_skipping)),
             audit_retention: dev.audit.retention(dev.access.is_on()),
             codec: dev.codec(),
-            ui_url: dev.ui_url.clone(),
+            ui_url: dev.public_ui_url(),
             sign_in: dev.access.sign_in.options()?,
             alerts: self.alerts()?,
             // The variables of a test are meant for the program under test.

@@ -18,6 +18,7 @@ use super::many::ask;
 use super::page::{Style, printable};
 use super::words::counted;
 use crate::config::TextOrJson;
+use crate::config::client_variables;
 use crate::config::cold::{Adopt, Check, ColdCommand, Purge, Recall};
 
 const RUNBOOK: &str = "`steadfast runbook cold-store` says what to do.";
@@ -78,9 +79,12 @@ async fn recall(Recall { stop, asking }: &Recall) -> Result<ExitCode> {
 
 async fn purge(asked: &Purge) -> Result<ExitCode> {
     let steps = Steps::connect(&asked.asking).await?;
-    let usual = || std::env::var("TEMPORAL_NAMESPACE").ok().filter(|name| !name.is_empty());
     let namespace = match asked.workflow_id {
-        Some(_) => asked.namespace.clone().or_else(usual).unwrap_or_else(|| "default".to_owned()),
+        Some(_) => asked
+            .namespace
+            .clone()
+            .or_else(client_variables::namespace)
+            .unwrap_or_else(|| "default".to_owned()),
         None => asked.namespace.clone().unwrap_or_default(),
     };
     let what = PurgeColdRunsRequest {

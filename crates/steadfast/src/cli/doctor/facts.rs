@@ -241,6 +241,7 @@ fn unknown_variables() -> Vec<(String, Option<String>)> {
     let given = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let given = given.filter(|name| name.starts_with("STEADFAST_") && !known.contains(&&**name));
     given
+        .filter(|name| !crate::config::client_variables::ALL.contains(&&**name))
         .map(|name| {
             let similar = engine::explain::similar(&name, known.iter().map(|known| (*known, 1)));
             (name, similar.map(|(similar, _)| similar))
