@@ -133,7 +133,8 @@ mod tests {
         let flags = dev.get_arguments().filter(|flag| !flag.is_hide_set());
         let flags: Vec<_> = flags.filter_map(|flag| flag.get_long()).collect();
         assert!(flags.contains(&"ip") && flags.contains(&"db-filename"), "{flags:?}");
-        for flag in flags {
+        // Released programs accept an empty public path, which is the root.
+        for flag in flags.into_iter().filter(|flag| *flag != "ui-public-path") {
             let text = mistake(&format!("steadfast dev --{flag}="));
             assert!(text.contains(&format!("--{flag} has an empty value")), "{text}");
         }

@@ -29,6 +29,7 @@ const RARE_COMMANDS: &[&str] = &[
     "test-server",
     "server",
     "health",
+    "quota",
     "site",
     "cold",
     "mcp",
