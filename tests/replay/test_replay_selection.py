@@ -63,7 +63,7 @@ def test_rare_paths_and_rare_data_are_found_and_counted(deploy_of, server):
     for_old_runs = REFUND + "if (input.number < 10) await ctx.sleep(1);"
     assert summaries(check(for_old_runs))[0].startswith("At least 1 of 100")
     assert summaries(check(for_old_runs, "--all"))[0].startswith("10 of 100")
-    assert check(for_old_runs, "--query", "WorkflowId = ‘order-20’ OR WorkflowId = 'order-21'")["summary"].startswith("The new code fits 2 open")  # noqa: RUF001
+    assert check(for_old_runs, "--query", "WorkflowId = ‘order-20’ OR WorkflowId = 'order-21'")["summary"].startswith("The new code fits 2 open")
 
 
 def test_it_names_what_it_leaves_out(deploy_of, server):
