@@ -15,7 +15,7 @@ FEW = only(
 )
 
 
-def judge(deploy):
+def judge(deploy, broken_share_min=0.25):
     """Returns the report on the new worker, and the workflow types that this worker then really breaks."""
     deploy.bring_to_rest()
     effects, histories = deploy.effects(), deploy.histories()
@@ -24,7 +24,7 @@ def judge(deploy):
     assert [name for name, history in deploy.histories().items() if history != histories[name]] == []
 
     broken = {name for name, outcome in deploy.for_real().items() if outcome != "completes"}
-    assert 0.1 < len(broken) / len(deploy.runs) < 0.75
+    assert broken_share_min < len(broken) / len(deploy.runs) < 0.75
     assert (on_old["result"], on_old["error"], on_old["findings"]) == ("fits", None, [])
     assert (on_new["result"], on_new["error"], on_new["runs"]) == ("breaks", None, len(deploy.runs))
     # Code may mean to fail at a signal, and no history says whether the old code would. So this is only a notice.
@@ -75,7 +75,7 @@ def test_with_a_worker_that_fails_the_workflow_instead_of_the_task(deploy_of, sd
 @pytest.mark.nightly
 @pytest.mark.parametrize("sdk", SDKS)
 def test_random_changes(deploy_of, sdk):
-    report, broken = judge(deploy_of(sdk, random_changes(int(os.environ.get("STEADFAST_FUZZ_FROM", "1")), 100)))
+    report, broken = judge(deploy_of(sdk, random_changes(int(os.environ.get("STEADFAST_FUZZ_FROM", "1")), 100)), broken_share_min=0.1)
     assert blamed(report) == broken
 
 
