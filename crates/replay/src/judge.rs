@@ -1,6 +1,6 @@
 //! Decides with a few probes whether the worker's code fits a run, and where they differ.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,9 +51,8 @@ pub(crate) struct Judge<'a> {
     /// For a worker with which the usual forms do not work.
     fallback: Form,
     is_weak: Cell<bool>,
-    known: RefCell<Vec<Known>>,
-    /// One search at a time, so that the next one can use its result.
-    searching: Mutex<()>,
+    /// A search holds the lock, so that the next one can use its result.
+    known: Mutex<Vec<Known>>,
 }
 
 impl<'a> Judge<'a> {
@@ -65,8 +64,7 @@ impl<'a> Judge<'a> {
             form: Cell::new(form.unwrap_or(fallback)),
             fallback,
             is_weak: Cell::default(),
-            known: RefCell::default(),
-            searching: Mutex::default(),
+            known: Mutex::default(),
         }
     }
 
@@ -135,15 +133,14 @@ impl<'a> Judge<'a> {
     }
 
     async fn locate(&self, run: &Arc<Run>, ends: &[usize], fault: Fault) -> Result<Difference> {
-        let _searching = self.searching.lock().await;
+        let mut known = self.known.lock().await;
         let group = fault.group();
         let applies =
             |it: &&Known| it.group == group && it.prefix == PathDigest::of_prefix(run, it.length);
-        if let Some(known) = self.known.borrow().iter().find(applies) {
+        if let Some(known) = known.iter().find(applies) {
             return Ok(known.difference.clone());
         }
         let (length, difference) = self.search(run, ends, fault).await?;
-        let mut known = self.known.borrow_mut();
         known.truncate(KNOWN_MAX);
         let prefix = PathDigest::of_prefix(run, length);
         known.insert(0, Known { length, prefix, group, difference: difference.clone() });

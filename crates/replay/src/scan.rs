@@ -169,10 +169,6 @@ impl<'a> Scan<'a> {
 
     fn show_progress(&self) {
         let tally = self.tally.borrow();
-        // A bar lays itself out for each report, which a scan of many runs would feel.
-        if !tally.listed.is_multiple_of(tally.expected / 10_000 + 1) {
-            return;
-        }
         let paths = tally.sample.paths();
         (self.progress)(Progress::Runs { done: tally.listed, total: tally.expected, paths });
     }
