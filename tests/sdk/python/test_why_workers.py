@@ -83,7 +83,7 @@ async def test_the_worker_was_killed_while_others_live():
     s = await situation()
     async with s.process("activities") as worker, s.worker(*stuck.WORKFLOWS):
         path = await s.begin("Order", "hang", {"start_to_close": 3600})
-        await until(path, "RUNNING", "ACTIVITY_RUNS")
+        await until(path, "RUNNING", "ACTIVITY_RUNS", "reserveStock has been running since")
         async with s.worker(activities=stuck.ACTIVITIES, identity="other"):
             worker.kill()
             await until(path, "STUCK", "ACTIVITY_WORKER_GONE", "1 other worker could take it")
@@ -121,7 +121,7 @@ async def test_the_worker_is_busy_with_activities():
         s.worker(activities=stuck.ACTIVITIES, max_concurrent_activities=1),
     ):
         path = await s.begin("Order", "hang", {})
-        await until(path, "RUNNING", "ACTIVITY_RUNS")
+        await until(path, "RUNNING", "ACTIVITY_RUNS", "reserveStock has been running since")
         for _ in range(3):
             last = await s.begin("Order", "fine", {})
         await until(last, "WAITING", "BACKLOG", "all may be busy")
