@@ -22,15 +22,23 @@ function compile(project, output, ...flags) {
 }
 
 /** The nearest package.json decides the format of a file, so this compiles a copy of the source. */
-function compileAsCommonJs(copy, output) {
+async function compileAsCommonJs(copy, output) {
   for (const folder of [copy, output]) {
     fs.mkdirSync(folder);
     fs.writeFileSync(join(folder, 'package.json'), '{ "type": "commonjs" }\n');
   }
   for (const name of ['src', 'tsconfig.json']) {
-    fs.cpSync(name, join(copy, name), { recursive: true, dereference: true });
+    // On Windows, the `cpSync` of Node.js 22 crashes if a path is not ASCII.
+    await fs.promises.cp(name, join(copy, name), { recursive: true, dereference: true });
   }
   return compile(copy, output, '--verbatimModuleSyntax', 'false', '--noCheck');
+}
+
+/** An unchanged file stays, because Windows cannot replace a file that another process reads. */
+function replaceFile(target, source) {
+  const isCurrent =
+    fs.existsSync(target) && fs.readFileSync(target).equals(fs.readFileSync(source));
+  if (!isCurrent) fs.renameSync(source, target);
 }
 
 /** Replaces file by file, because another process may be loading or building the package. */
@@ -42,7 +50,7 @@ function replaceFolder(target, source) {
   }
   for (const entry of fs.readdirSync(source, { withFileTypes: true })) {
     if (entry.isDirectory()) replaceFolder(join(target, entry.name), join(source, entry.name));
-    else fs.renameSync(join(source, entry.name), join(target, entry.name));
+    else replaceFile(join(target, entry.name), join(source, entry.name));
   }
 }
 
@@ -52,7 +60,7 @@ const scratch = fs.mkdtempSync('dist/.build-');
 try {
   const output = join(scratch, 'output');
   const isCompiled =
-    compile('.', output) && compileAsCommonJs(join(scratch, 'copy'), join(output, 'cjs'));
+    compile('.', output) && (await compileAsCommonJs(join(scratch, 'copy'), join(output, 'cjs')));
   if (isCompiled) replaceFolder('dist', output);
   else process.exitCode = 1;
 } finally {

@@ -60,6 +60,8 @@ function environment(): NodeJS.ProcessEnv {
 }
 
 function guard(child: ChildProcess): void {
+  // On Windows, a child that is not detached ends with its parent.
+  if (process.platform === 'win32') return;
   const watchdog = spawn('/bin/sh', ['-c', WATCHDOG, String(child.pid)], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
