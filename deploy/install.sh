@@ -38,8 +38,8 @@ targets() {
     "Linux aarch64" | "Linux arm64") echo aarch64-unknown-linux-musl aarch64-unknown-linux-gnu ;;
     "Darwin x86_64") echo x86_64-apple-darwin ;;
     "Darwin arm64") echo aarch64-apple-darwin ;;
-    MINGW* | MSYS* | CYGWIN* | Windows*) fail "Steadfast does not run on Windows itself: run this script in WSL" ;;
-    *) fail "Steadfast runs on Linux and macOS, on x86_64 and arm64, not on $system" ;;
+    MINGW* | MSYS* | CYGWIN* | Windows*) fail "on Windows, unpack steadfast-$version-x86_64-pc-windows-gnu.zip, or run this script in WSL" ;;
+    *) fail "this script installs on Linux and macOS, on x86_64 and arm64, not on $system" ;;
     esac
 }
 

@@ -8,9 +8,16 @@ fi
 program=$1 target=$2 folder=$3
 root="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 
-# This also shows that the program runs.
-version="$("$program" --version)"
-version="${version#steadfast }"
+if [[ "$target" == *-windows-* ]]; then
+    # It is packed on another system, where it does not run.
+    executable=steadfast.exe
+    version="$(sed -n 's/^version = "\(.*\)"$/\1/p' "$root/Cargo.toml")"
+else
+    executable=steadfast
+    # This also shows that the program runs.
+    version="$("$program" --version)"
+    version="${version#steadfast }"
+fi
 stage="$(mktemp -d)"
 trap 'rm -rf "$stage"' EXIT
 mkdir -p "$folder"

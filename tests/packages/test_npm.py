@@ -58,8 +58,8 @@ def test_the_launchers_file_asks_no_registry_and_names_what_is_missing(user, pac
     (user.folder / "package.json").write_text("{}")
     passes(user.run("npm", "install", packages / LAUNCHER))
     assert "install its file steadfast-server-" in refusal(user.run(COMMAND))
-    (user.folder / "windows.cjs").write_text("Object.defineProperty(process, 'platform', { value: 'win32' });")
-    assert "use WSL" in refusal(user.run("node", "--require", "./windows.cjs", COMMAND))
+    (user.folder / "aix.cjs").write_text("Object.defineProperty(process, 'platform', { value: 'aix' });")
+    assert "not on aix" in refusal(user.run("node", "--require", "./aix.cjs", COMMAND))
 
 
 def test_a_typed_test_finds_the_server(project):
@@ -96,6 +96,6 @@ def test_the_manuals_command_skips_the_file_of_another_platform(user, packages):
     passes(user.run("npm", "pack", release, "--pack-destination", release))
     (release / LAUNCHER).symlink_to(packages / LAUNCHER)
     (user.folder / "package.json").write_text("{}")
-    [command] = re.findall(r"`(npm install [^`]*steadfast-server-[^`]*)`", (ROOT / "docs/start/install.md").read_text())
+    [command] = re.findall(r"`(npm install [^`]*/steadfast-server-[^`]*)`", (ROOT / "docs/start/install.md").read_text())
     passes(user.run("sh", "-c", f"{command} && npm ci", env={"P": str(release)}))
     assert one(user.folder, "node_modules/steadfast-*").name == "steadfast-server"

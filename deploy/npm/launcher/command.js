@@ -35,6 +35,11 @@ function guard(server) {
   server.on('exit', () => shell.stdin.end('\n'));
 }
 
+/** A Windows console also sends its events to the server, so this process only has to wait until the server has stopped. */
+function ignoreConsoleEvents() {
+  for (const signal of ['SIGINT', 'SIGBREAK', 'SIGHUP']) process.on(signal, () => {});
+}
+
 /** @param {unknown} error */
 function fail(error) {
   console.error(`steadfast-server: ${error instanceof Error ? error.message : error}`);
@@ -42,12 +47,18 @@ function fail(error) {
 }
 
 try {
-  // Detached, so that a signal for the process group reaches the server only once.
-  const server = spawn(binaryPath(), process.argv.slice(2), { stdio: 'inherit', detached: true });
+  // On Unix it is detached, so that a signal for the process group reaches the server only once.
+  // On Windows, a child that is not detached shares the console, and ends with this process.
+  const isWindows = process.platform === 'win32';
+  const server = spawn(binaryPath(), process.argv.slice(2), { stdio: 'inherit', detached: !isWindows });
   server.on('error', fail);
   server.on('exit', (code, signal) => (process.exitCode = signal ? 128 + constants.signals[signal] : (code ?? 1)));
-  if (server.pid) guard(server);
-  passSignals(server);
+  if (isWindows) {
+    ignoreConsoleEvents();
+  } else {
+    if (server.pid) guard(server);
+    passSignals(server);
+  }
 } catch (error) {
   fail(error);
 }

@@ -2,13 +2,14 @@
 
 const { accessSync, chmodSync, constants } = require('node:fs');
 
-const PLATFORMS = ['linux-x64', 'linux-arm64', 'darwin-x64', 'darwin-arm64'];
+const PLATFORMS = ['linux-x64', 'linux-arm64', 'darwin-x64', 'darwin-arm64', 'win32-x64'];
+const PROGRAM = process.platform === 'win32' ? 'steadfast.exe' : 'steadfast';
 
 /** @returns {string} */
 function binaryPath() {
   const platform = `${process.platform}-${process.arch}`;
   if (!PLATFORMS.includes(platform)) {
-    throw new Error(`Steadfast runs on Linux and macOS, on x64 and arm64, not on ${platform}. On Windows, use WSL.`);
+    throw new Error(`Steadfast runs on ${PLATFORMS.join(', ')}, not on ${platform}. On Windows, use Node.js for x64, or WSL.`);
   }
   const path = find(`steadfast-server-${platform}`);
   makeExecutable(path);
@@ -18,7 +19,7 @@ function binaryPath() {
 /** @param {string} name */
 function find(name) {
   try {
-    return require.resolve(`${name}/steadfast`);
+    return require.resolve(`${name}/${PROGRAM}`);
   } catch (cause) {
     const registry = 'do not omit optional dependencies, and renew a lock file or node_modules that comes from another platform';
     throw new Error(`The package ${name} with the program is missing: install its file ${name}-VERSION.tgz too. With a registry, ${registry}.`, { cause });

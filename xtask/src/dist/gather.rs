@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::options::Options;
-use super::target::{CPUS, DYNAMIC_LINUX, MACOS, STATIC_LINUX};
+use super::target::{CPUS, DYNAMIC_LINUX, MACOS, STATIC_LINUX, WINDOWS};
 use super::{VERSION, output_of, root};
 use crate::step;
 
@@ -28,9 +28,11 @@ pub(super) fn run(options: &Options) -> Result<(), String> {
     let out = &options.out;
     let archives = sums(out, |name| name.ends_with(".tar.gz"))?;
     let url = options.url.clone().unwrap_or_else(|| format!("file://{}", out.display()));
-    let formula = formula(&url, &archives)
-        .ok_or(format!("{} has no archive of version {VERSION}", out.display()))?;
-    write(&out.join("steadfast.rb"), &formula, 0o644)?;
+    if let Some(formula) = formula(&url, &archives) {
+        write(&out.join("steadfast.rb"), &formula, 0o644)?;
+    } else if !out.join(format!("steadfast-{VERSION}-{WINDOWS}.zip")).is_file() {
+        return Err(format!("{} has no archive of version {VERSION}", out.display()));
+    }
 
     let script = INSTALL_SCRIPT.replace("@VERSION@", VERSION);
     let script = script.replace("@URL@", options.url.as_deref().unwrap_or_default());

@@ -9,7 +9,7 @@ use std::process::Command;
 
 use crate::{root, step};
 use options::Options;
-use target::Target;
+use target::{Target, WINDOWS};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -24,7 +24,10 @@ pub(crate) fn pack(arguments: &[&str]) -> Result<(), String> {
     if let Some(wanted) = options.target.as_ref().filter(|wanted| **wanted != target) {
         return Err(format!("{} is a program for {target}, not for {wanted}", program.display()));
     }
-    check_version(&program)?;
+    // A program for Windows does not run here. The release workflow asks it on Windows.
+    if target != WINDOWS {
+        check_version(&program)?;
+    }
     let mut packers = vec![
         ("the archive", "deploy/archive"),
         ("the wheel", "deploy/python/pack"),
@@ -55,7 +58,7 @@ fn build(target: &Target) -> Result<PathBuf, String> {
     // The wheel's tag names this version.
     cargo.env("MACOSX_DEPLOYMENT_TARGET", "11.0").current_dir(root());
     step::run("build the server", cargo)?;
-    Ok(folder.join(target.to_string()).join("dist/steadfast"))
+    Ok(folder.join(target.to_string()).join("dist").join(target.program_name()))
 }
 
 /// The packages take their version, their docs and their unit from this checkout.

@@ -10,6 +10,7 @@ pub(super) const CPUS: [&str; 2] = ["x86_64", "aarch64"];
 pub(super) const MACOS: &str = "apple-darwin";
 pub(super) const STATIC_LINUX: &str = "unknown-linux-musl";
 pub(super) const DYNAMIC_LINUX: &str = "unknown-linux-gnu";
+pub(super) const WINDOWS: Target = Target { cpu: "x86_64", system: "pc-windows-gnu" };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Target {
@@ -20,10 +21,12 @@ pub(super) struct Target {
 impl Target {
     pub(super) fn parse(triple: &str) -> Result<Self, String> {
         let systems = [STATIC_LINUX, DYNAMIC_LINUX, MACOS];
-        let mut all = CPUS.into_iter().flat_map(|cpu| systems.map(|system| Self { cpu, system }));
-        all.find(|target| target.to_string() == triple).ok_or_else(|| {
+        let unix = CPUS.into_iter().flat_map(|cpu| systems.map(|system| Self { cpu, system }));
+        unix.chain([WINDOWS]).find(|target| target.to_string() == triple).ok_or_else(|| {
             let (cpus, systems) = (CPUS.join(" or "), systems.join(", "));
-            format!("there are no packages for {triple}, only for {cpus} with {systems}")
+            format!(
+                "there are no packages for {triple}, only for {WINDOWS}, and {cpus} with {systems}"
+            )
         })
     }
 
@@ -40,12 +43,18 @@ impl Target {
     pub(super) fn of_program(program: &Path) -> Result<Self, String> {
         let name = program.display();
         let bytes = fs::read(program).map_err(|error| format!("{name}: {error}"))?;
-        let target = of_elf(&bytes).or_else(|| of_mach_o(&bytes));
-        target.ok_or(format!("{name} is no program for Linux or macOS on x86_64 or arm64"))
+        let target = of_elf(&bytes).or_else(|| of_mach_o(&bytes)).or_else(|| of_pe(&bytes));
+        target.ok_or(format!(
+            "{name} is no program for Linux or macOS on x86_64 or arm64, or for Windows on x86_64"
+        ))
     }
 
     pub(super) fn is_linux(&self) -> bool {
-        self.system != MACOS
+        [STATIC_LINUX, DYNAMIC_LINUX].contains(&self.system)
+    }
+
+    pub(super) fn program_name(&self) -> &'static str {
+        if *self == WINDOWS { "steadfast.exe" } else { "steadfast" }
     }
 
     /// Says what to install, where cargo would fail with pages of errors.
@@ -58,6 +67,9 @@ impl Target {
         }
         if self.system == STATIC_LINUX && Command::new("musl-gcc").output().is_err() {
             missing.push("apt-get install musl-tools".to_owned());
+        }
+        if *self == WINDOWS && Command::new("x86_64-w64-mingw32-gcc").output().is_err() {
+            missing.push("apt-get install gcc-mingw-w64-x86-64-win32".to_owned());
         }
         match missing.join(", and ") {
             missing if missing.is_empty() => Ok(()),
@@ -101,6 +113,13 @@ fn of_mach_o(bytes: &[u8]) -> Option<Target> {
     Some(Target { cpu, system: MACOS })
 }
 
+fn of_pe(bytes: &[u8]) -> Option<Target> {
+    const AMD64: usize = 0x8664;
+    let header = bytes.get(number(bytes, 60, 4)?..)?;
+    let is_pe = bytes.starts_with(b"MZ") && header.starts_with(b"PE\0\0");
+    (is_pe && number(header, 4, 2)? == AMD64).then_some(WINDOWS)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -123,7 +142,10 @@ mod tests {
     }
 
     #[test]
-    fn windows_has_no_packages() {
+    fn windows_has_packages_for_one_target() {
+        let pe = |machine: &[u8]| [b"MZ", &[0; 58][..], b"\x40\0\0\0PE\0\0", machine].concat();
+        assert_eq!(of_pe(&pe(b"\x64\x86")), Some(Target::parse("x86_64-pc-windows-gnu").unwrap()));
+        assert_eq!((of_pe(&pe(b"\x64\xaa")), of_pe(b"MZ")), (None, None));
         let error = Target::parse("x86_64-pc-windows-msvc").unwrap_err();
         assert!(error.starts_with("there are no packages for x86_64-pc-windows-msvc"));
     }
