@@ -56,3 +56,41 @@ jobs:
           python-version: "3.13"
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: cargo xtask test
+
+  # A first workflow, from a clone with the defaults of Git for Windows. No step uses bash.
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 90
+    defaults:
+      run:
+        shell: pwsh
+    env:
+      RUSTUP_TOOLCHAIN: "1.95"
+      CARGO_INCREMENTAL: "0"
+      CARGO_PROFILE_DEV_DEBUG: "false"
+    steps:
+      # The runner's own Git makes symbolic links.
+      - run: |
+          git config --global core.autocrlf true
+          git config --global core.symlinks false
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
+      - run: rustup toolchain install $env:RUSTUP_TOOLCHAIN --profile minimal
+      - run: cargo build --locked --package steadfast
+      - run: Add-Content $env:GITHUB_PATH "$PWD\target\debug"
+      # The project of the small SDK has files that are behind symbolic links in the repository.
+      - name: Run the first workflows, and their tests
+        working-directory: ${{ runner.temp }}
+        run: |
+          $PSNativeCommandUseErrorActionPreference = $true
+          foreach ($project in 'python workflow', 'typescript workflow', 'typescript steps') {
+            $language, $kind = -split $project
+            steadfast init $project --language $language --kind $kind
+            & ".\$project\run.cmd"
+            & ".\$project\run.cmd" test
+          }

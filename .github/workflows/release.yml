@@ -153,10 +153,77 @@ jobs:
             target/packages/*.deb
             target/packages/steadfast-server-*-*-*.tgz
 
-  # Nothing is public until all four programs and their packages have passed the tests.
+  windows-build:
+    needs: names
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    env:
+      TARGET: x86_64-pc-windows-gnu
+      RUSTUP_TOOLCHAIN: "1.95"
+    steps:
+      - uses: actions/checkout@v5
+      - name: Build and pack
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes gcc-mingw-w64-x86-64-win32
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target "$TARGET"
+          cargo xtask dist --target "$TARGET"
+      - uses: actions/upload-artifact@v6
+        with:
+          name: packages-${{ env.TARGET }}
+          # Only the files of this platform.
+          path: |
+            target/packages/*.zip
+            target/packages/steadfast_server-*.whl
+            target/packages/steadfast-server-*-*-*.tgz
+      - uses: actions/upload-artifact@v6
+        with:
+          name: launcher-${{ env.TARGET }}
+          path: target/packages/steadfast-server-${{ needs.names.outputs.version }}.tgz
+
+  windows:
+    needs: [names, windows-build]
+    runs-on: windows-latest
+    timeout-minutes: 30
+    env:
+      VERSION: ${{ needs.names.outputs.version }}
+    steps:
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: "*-x86_64-pc-windows-gnu"
+          path: packages
+          merge-multiple: true
+      - name: Install each package, and ask its program for the version
+        run: |
+          python -m zipfile --extract packages/*.zip archive
+          python -m pip install --no-index packages/*.whl
+          echo '{}' >package.json
+          npm install --offline --save-optional ./packages/*.tgz
+          for program in archive/*/steadfast.exe steadfast-server node_modules/.bin/steadfast; do
+            test "$("$program" --version)" = "steadfast $VERSION"
+          done
+      - name: Run a workflow, a job and a function, and their tests
+        shell: pwsh
+        run: |
+          $PSNativeCommandUseErrorActionPreference = $true
+          foreach ($language in 'python', 'typescript') {
+            foreach ($kind in 'workflow', 'job', 'function') {
+              steadfast init "$language-$kind" --language $language --kind $kind
+              & ".\$language-$kind\run.cmd"
+              & ".\$language-$kind\run.cmd" test
+            }
+          }
+
+  # Nothing is public until all five programs and their packages have passed the tests.
   publish:
     if: github.ref_type == 'tag'
-    needs: [names, test, linux, macos]
+    needs: [names, test, linux, macos, windows]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

@@ -25,6 +25,11 @@ def test_a_workflow_runs_the_readmes_test_command_on_macos():
     assert f"```sh\n{job['steps'][-1]['run']}\n```" in (ROOT / "README.md").read_text()
 
 
+def test_a_release_waits_for_the_tests_of_each_system():
+    jobs = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text())["jobs"]
+    assert {"linux", "macos", "windows"} <= set(jobs["publish"]["needs"])
+
+
 def test_intel_macs_get_a_cryptography_that_has_a_wheel():
     lines = re.findall(r"^cryptography\b.*", (ROOT / "tests/requirements.txt").read_text(), re.MULTILINE)
     intel = {"sys_platform": "darwin", "platform_machine": "x86_64"}
