@@ -234,7 +234,8 @@ fn size_max(body: &impl http_body::Body, body_max: usize) -> usize {
 
 /// Reads a body, up to one byte more than `limit`. `None` if the client disconnects.
 async fn read(mut body: impl http_body::Body<Data = Bytes> + Unpin, limit: usize) -> Option<Bytes> {
-    let mut read = BytesMut::new();
+    let announced = usize::try_from(body.size_hint().lower()).unwrap_or(limit);
+    let mut read = BytesMut::with_capacity(announced.min(limit));
     while let Some(frame) = body.frame().await {
         if let Ok(data) = frame.ok()?.into_data() {
             read.extend_from_slice(&data);

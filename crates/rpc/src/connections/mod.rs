@@ -75,17 +75,22 @@ const WAIT_MAX: Duration = Duration::from_millis(if cfg!(test) { 100 } else { 30
 const LARGE_ROOM: usize = 64 << 20;
 /// Bytes of small messages. They have their own room, so that heartbeats do not wait behind large results.
 const SMALL_ROOM: usize = 32 << 20;
-/// The largest small message, in bytes.
+/// The largest small message, in bytes, with ample memory and with the least.
 const SMALL_MAX: usize = 64 << 10;
+const SMALL_MAX_LEAST: usize = 16 << 10;
 /// How many bytes of a message a client may send before we read it, with ample memory.
 pub const STREAM_WINDOW_MAX: u32 = 256 << 10;
 /// Requests of one priority that may wait for room on a connection.
 pub const WAITING_MAX: u32 = 100;
-/// The most connections of a port, if the system has enough file descriptors. An idle connection takes about 20 KB.
+/// The most connections of a port, with ample memory and enough file descriptors. An idle connection takes about 20 KB.
 const CONNECTIONS_MAX: usize = 20_000;
 
 fn held_max() -> u64 {
     scaled(HELD_MAX) as u64
+}
+
+fn small_max() -> usize {
+    scaled(SMALL_MAX).max(SMALL_MAX_LEAST)
 }
 
 /// Each request that waits for room takes this much memory. A small message always fits.
@@ -151,7 +156,7 @@ struct PortConnections {
 
 impl PortConnections {
     fn new(max: usize) -> Self {
-        Self { max: max.clamp(1, CONNECTIONS_MAX), open: Mutex::default() }
+        Self { max: max.clamp(1, scaled(CONNECTIONS_MAX)), open: Mutex::default() }
     }
 }
 
@@ -268,7 +273,7 @@ impl Connections {
     fn give_back(&self, counter: &AtomicU64, bytes: u64) {
         counter.fetch_sub(bytes, Ordering::Relaxed);
         // Only large messages wait, and small ones make no difference to them.
-        if bytes > SMALL_MAX as u64 {
+        if bytes > small_max() as u64 {
             self.freed.notify_waiters();
         }
     }
@@ -409,7 +414,7 @@ impl Connection {
 
     /// Whether the limit for all connections allows one more message. Small messages are always allowed.
     fn is_allowed(&self, bytes: usize, priority: Priority) -> bool {
-        bytes <= SMALL_MAX || self.server.has_room(lock(&self.state).buffered.bytes(), priority)
+        bytes <= small_max() || self.server.has_room(lock(&self.state).buffered.bytes(), priority)
     }
 
     /// Counts bytes that the client is about to send or to receive, even if there is no room for them.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base::memory_limit::scaled;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{LARGE_ROOM, SMALL_MAX, SMALL_ROOM, WAITING_MAX};
+use super::{LARGE_ROOM, SMALL_ROOM, WAITING_MAX, small_max};
 
 /// It counts bytes.
 pub(super) struct Room {
@@ -26,7 +26,7 @@ impl Room {
 
     /// The semaphore for a message of this size, and how many permits the message takes: at most all of them.
     fn of(&self, bytes: usize) -> (Arc<Semaphore>, u32) {
-        let (room, max) = match bytes <= SMALL_MAX {
+        let (room, max) = match bytes <= small_max() {
             true => (&self.small, scaled(SMALL_ROOM)),
             false => (&self.large, scaled(LARGE_ROOM)),
         };

@@ -16,6 +16,9 @@ use super::{Connection, Held, Port};
 
 /// The head of an HTTP/1 request must arrive within this time, and so must the first byte of a gRPC connection.
 const HEAD_TIME: Duration = Duration::from_secs(10);
+/// The most bytes of one read on an HTTP/1 connection. Hyper doubles its buffer whenever a read fills it, and keeps it while the
+/// connection is open. No limit counts that memory, so the buffer must stop at 16 KiB.
+const HTTP_READ_MAX: usize = 15 << 10;
 /// How long an HTTP/1 connection may be idle between two requests. Clients that reuse connections close idle ones
 /// earlier, mostly after 90 s.
 const REST_TIME: Duration = Duration::from_secs(180);
@@ -162,6 +165,21 @@ impl Stream {
         ready!(stalled.as_mut().poll(context));
         Poll::Ready(Err(ErrorKind::TimedOut.into()))
     }
+
+    fn poll_read_limited(
+        &mut self,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        if self.connection().port == Port::Grpc || buffer.remaining() <= HTTP_READ_MAX {
+            return self.socket.io().poll_read(context, buffer);
+        }
+        let mut part = ReadBuf::new(buffer.initialize_unfilled_to(HTTP_READ_MAX));
+        ready!(self.socket.io().poll_read(context, &mut part))?;
+        let read = part.filled().len();
+        buffer.advance(read);
+        Poll::Ready(Ok(()))
+    }
 }
 
 impl AsyncRead for Stream {
@@ -171,7 +189,7 @@ impl AsyncRead for Stream {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
-        match self.socket.io().poll_read(context, buffer) {
+        match self.poll_read_limited(context, buffer) {
             Poll::Ready(read) => {
                 self.heard(&buffer.filled()[before..]);
                 Poll::Ready(read)

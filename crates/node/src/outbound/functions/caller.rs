@@ -13,6 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use uuid::Uuid;
 
+use super::body_budget::{BodyBudget, BodyPermit};
 use super::connect::{Expected, Need};
 use super::outages::Callee;
 use super::over_http::Invocation;
@@ -35,6 +36,7 @@ pub struct Caller {
     signing_keys: SigningKeys,
     peers: Option<Arc<Peers>>,
     permits: Permits<(Uuid, String)>,
+    bodies: Option<BodyBudget>,
 }
 
 /// The shard of the run begins no calls now.
@@ -51,6 +53,13 @@ fn shard(key: &ExecutionKey) -> u32 {
     shard_of(key.slot)
 }
 
+fn body_size(call: &FunctionCall) -> usize {
+    match call {
+        FunctionCall::App(call) => call.body.len(),
+        FunctionCall::Fetch(request) => request.body.len(),
+    }
+}
+
 impl Caller {
     pub fn new(
         functions: Arc<Functions>,
@@ -58,7 +67,14 @@ impl Caller {
         signing_keys: SigningKeys,
         peers: Option<Arc<Peers>>,
     ) -> Self {
-        Self { functions, executions, signing_keys, peers, permits: Permits::new(CALLS_MAX) }
+        Self {
+            functions,
+            executions,
+            signing_keys,
+            peers,
+            permits: Permits::new(CALLS_MAX),
+            bodies: BodyBudget::of_process(),
+        }
     }
 
     /// Makes all calls that come in, until all senders are gone.
@@ -101,22 +117,33 @@ impl Caller {
         }
         let mut served = Ok(());
         let claim = async {
+            let mut body = self.body_permit(key, offer).await;
             let permit = self.permits.of_namespaces.take(key.namespace).await;
             let Some(under_way) = self.functions.drain.begin_call(Some(shard(key))) else {
                 served = Err(Draining);
                 return None;
             };
             let claim = Claim { token, sdk: self.sdk(key, offer) };
-            Some((permit, under_way, claim, self.claim(key, offer, claim).await?))
+            let call = self.claim(key, offer, claim).await?;
+            if let Some(body) = &mut body {
+                body.shrink_to(body_size(&call));
+            }
+            Some(((permit, body), under_way, claim, call))
         };
         let claimed = match &callee {
             Some(callee) => self.functions.outages.in_turn(callee, claim).await,
             None => claim.await,
         };
-        if let Some((_permit, _under_way, claim, call)) = claimed {
+        if let Some((_permits, _under_way, claim, call)) = claimed {
             self.make(key, offer, claim, *call, callee).await;
         }
         served
+    }
+
+    async fn body_permit(&self, key: &ExecutionKey, offer: &FunctionOffer) -> Option<BodyPermit> {
+        let budget = self.bodies.as_ref()?;
+        let function = (key.namespace, offer.function_id.clone());
+        budget.take(function, || self.executions.shards.cached_bytes()).await
     }
 
     async fn claim(

@@ -2,13 +2,14 @@
 //!
 //! - [`apps`]: apps and rules for events, in the registry.
 //! - [`caller`]: makes the calls that runs offer. [`outages`]: holds them back while an app cannot be reached.
-//! - [`drain`]: lets calls end before a stop or a hand-over.
+//! - [`drain`]: lets calls end before a stop or a hand-over. [`body_budget`]: limits their memory.
 //! - [`over_http`]: a call or a sync of an app. [`signature`]: signs them. [`fetch`]: a request for a step.
 //! - [`redirects`]: follows them for both.
 //! - [`connect`]: workers that dial in. [`realtime`]: subscribers of channels.
 //! - [`endpoint`]: what a call to a durable endpoint needs besides.
 
 mod apps;
+mod body_budget;
 mod caller;
 pub mod connect;
 mod drain;

@@ -78,6 +78,10 @@ impl Shards {
         self.shared.stopping.load(Ordering::Acquire)
     }
 
+    pub(crate) fn cached_bytes(&self) -> usize {
+        self.shared.counters.cached_bytes()
+    }
+
     /// How many shards serve here, and how many there are.
     pub fn count_open(&self) -> (i32, i32) {
         let count = (0..SHARD_COUNT).filter(|shard| self.shared.inboxes.serves(*shard)).count();
