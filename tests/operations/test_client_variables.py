@@ -57,4 +57,9 @@ def test_the_help_does_not_show_the_key(shell, ours):
 
 def test_an_empty_variable_means_the_default(shell, secured):
     key = secured.admin.create_key("default:read").secret
-    assert not warnings(shell, "job", "queues", STEADFAST_API_KEY=key, STEADFAST_NAMESPACE="", TEMPORAL_NAMESPACE="")
+    assert not warnings(shell, "job", "queues", STEADFAST_API_KEY=key, STEADFAST_NAMESPACE="")
+
+
+def test_an_empty_namespace_of_temporal_is_refused(shell):
+    error = shell.error(*ADD, STEADFAST_NAMESPACE="", TEMPORAL_NAMESPACE="")
+    assert "namespace" in error.lower() and "default" not in error

@@ -15,7 +15,7 @@ pub(super) const MANY: &str = "Acting on many";
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
 pub(crate) struct Calling {
-    /// The namespace.
+    /// The namespace. STEADFAST_NAMESPACE sets it, too.
     #[arg(short, long, global = true, env = "TEMPORAL_NAMESPACE", default_value = "default")]
     pub namespace: String,
 

@@ -16,7 +16,7 @@ const OF_SERVER: [&str; 5] = [
 ];
 
 /// An empty variable counts as not set.
-fn variable(name: &str) -> Option<String> {
+pub(crate) fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
 }
 
@@ -58,6 +58,8 @@ fn with_fallback(flag: Arg) -> Arg {
     };
     match value {
         Some(value) => flag.env(None).default_value(&*value.leak()),
+        // An empty namespace is refused. It may come from a mistyped variable in a script.
+        None if unset == Some("TEMPORAL_NAMESPACE") => flag,
         None if unset.and_then(std::env::var_os).is_some() => flag.env(None),
         None => flag,
     }

@@ -198,7 +198,7 @@ pub(crate) struct Recall {
 
 #[derive(Debug, Args)]
 pub(crate) struct Purge {
-    /// Only in this namespace, or in the deleted one with this id. Default: in all; with --workflow-id, in TEMPORAL_NAMESPACE or default.
+    /// Only in this namespace, or in the deleted one with this id. Default: in all; with --workflow-id, in TEMPORAL_NAMESPACE, STEADFAST_NAMESPACE or default.
     #[arg(short, long, value_parser = parse_text)]
     pub namespace: Option<String>,
 

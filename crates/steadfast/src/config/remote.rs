@@ -13,7 +13,7 @@ pub(super) const HEADING: &str = "Connection";
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
 pub(crate) struct Remote {
-    /// The server's gRPC port, as HOST:PORT.
+    /// The server's gRPC port, as HOST:PORT. STEADFAST_ADDRESS sets it, too.
     #[arg(long, global = true, help_heading = HEADING)]
     #[arg(env = "TEMPORAL_ADDRESS", default_value = "127.0.0.1:7233")]
     pub address: String,
@@ -26,7 +26,7 @@ pub(crate) struct Remote {
 #[derive(Debug, Clone, Default, Args)]
 #[group(skip)]
 pub(crate) struct Security {
-    /// An API key or a JWT. Prefer the variable: other users of a machine can read command lines.
+    /// An API key or a JWT. Prefer STEADFAST_API_KEY: other users of a machine can read command lines.
     #[arg(long, global = true, help_heading = HEADING, value_name = "KEY")]
     #[arg(env = "TEMPORAL_API_KEY", hide_env_values = true)]
     pub api_key: Option<Secret>,

@@ -98,7 +98,7 @@ async fn show_once(view: &View, created: CreateApiKeyResponse) -> Response {
         dl.list {
             dt { "Roles" } dd { (grants(&principal.grants)) }
             dt { "Expires" } dd { (expiry(view, &principal)) }
-            dt { "Use it" } dd { "as " code { "TEMPORAL_API_KEY" } ", or as the API key of an SDK's connection" }
+            dt { "Use it" } dd { "as " code { "STEADFAST_API_KEY" } " or " code { "TEMPORAL_API_KEY" } ", or as the API key of an SDK's connection" }
         }
         p.row { a.btn href=(KEYS) { "Done" } }
     };
