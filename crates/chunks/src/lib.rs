@@ -4,7 +4,7 @@
 //! others. A [`Packer`] makes envelopes. A [`Reader`] turns them into records again: *whole* ones, or *lean* ones without the large
 //! inputs of activities. A [`Fold`] makes a state of a journal, and a [`Copier`] makes the journal of a reset.
 //!
-//! May use the engine and the store's types. It has no runtime, and reads only through the function that it is given.
+//! May use `base`, the engine and the store's types. It has no runtime, and reads only through the function that it is given.
 
 mod copier;
 mod cut;

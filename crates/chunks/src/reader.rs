@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use base::memory_limit::scaled;
 use bytes::Bytes;
 use engine::values::ids::EventId;
 use engine::workflows::workflow::Record;
@@ -238,13 +239,13 @@ impl<'a> Reader<'a> {
 
 impl Cache {
     fn insert(&mut self, seq: u64, chunks: Bytes) {
-        if chunks.len() > CACHE_BYTES {
+        if chunks.len() > scaled(CACHE_BYTES) {
             return;
         }
         self.bytes += chunks.len();
         self.chunks.insert(seq, chunks);
         self.order.push_back(seq);
-        while self.bytes > CACHE_BYTES
+        while self.bytes > scaled(CACHE_BYTES)
             && let Some(oldest) = self.order.pop_front()
         {
             self.bytes -= self.chunks.remove(&oldest).map_or(0, |chunks| chunks.len());

@@ -1,7 +1,9 @@
 //! For build scripts: generates the types of a crate's stored and sent messages from the schemas in its folder `proto/`
-//! (docs/internals/stored-formats.md). May use no other crate.
+//! (docs/internals/stored-formats.md), and follows `links` to files outside a crate. May use no other crate.
 
 #![cfg(feature = "generate")]
+
+pub mod links;
 
 use std::collections::BTreeSet;
 use std::error::Error;

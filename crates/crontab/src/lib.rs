@@ -12,6 +12,7 @@ mod check;
 mod digest;
 mod error;
 mod line;
+#[cfg_attr(windows, path = "runner/unsupported.rs")]
 pub mod runner;
 mod server;
 mod service;

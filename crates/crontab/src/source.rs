@@ -5,8 +5,6 @@ use std::fs;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use nix::unistd::User;
-
 use crate::digest::Digest;
 use crate::error::Error;
 use crate::line::Line;
@@ -115,9 +113,7 @@ fn point_out_users(Parsed { lines, errors, warnings, .. }: &mut Parsed) {
         if let (Some(word), Some(next)) = (words.next(), words.next())
             && !word.contains(['/', '='])
             && !next.starts_with('-')
-            && *are_users
-                .entry(word)
-                .or_insert_with(|| matches!(User::from_name(word), Ok(Some(_))))
+            && *are_users.entry(word).or_insert_with(|| runner::is_user(word))
             && !is_program(word, line)
         {
             let message = format!(

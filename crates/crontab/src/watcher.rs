@@ -1,7 +1,6 @@
 //! Notices the edits of the file.
 
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::Duration;
 
@@ -16,12 +15,12 @@ const SETTLE: Duration = Duration::from_millis(400);
 /// The same for a file that is missing, empty or without a last line break: its writer may not have finished.
 const SETTLE_IF_CUT: Duration = Duration::from_secs(5);
 
-/// Changes with each write, and when the path leads to another file. `None` if it leads to none.
-type Stamp = Option<(u64, u64, i64, i64)>;
+/// `None` if the path leads to no file.
+type Stamp = Option<[u64; 4]>;
 
 fn stamp(path: &Path) -> Stamp {
     let found = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
-    Some((found.ino(), found.size(), found.ctime(), found.ctime_nsec()))
+    Some(platform::files::version(&found))
 }
 
 /// Polls the path, which also works for renames, for the links of a ConfigMap and on network drives.

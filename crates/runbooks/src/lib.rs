@@ -6,7 +6,7 @@
 use proto::steadfast::api::v1::{ClusterProblem, Condition, Explanation, Problem, Reason};
 
 /// The page that the runbooks build on, as Markdown.
-pub const WHY_IS_IT_STUCK: &str = include_str!("../manual/why-is-it-stuck.md");
+pub const WHY_IS_IT_STUCK: &str = include_str!(env!("WHY_IS_IT_STUCK"));
 
 /// What an operator does about one kind of problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub enum Runbook {
 /// The name of a runbook, and its Markdown.
 macro_rules! page {
     ($name:literal) => {
-        ($name, include_str!(concat!("../manual/runbooks/", $name, ".md")))
+        ($name, include_str!(concat!(env!("RUNBOOKS"), "/", $name, ".md")))
     };
 }
 

@@ -6,7 +6,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use platform::signals::Signal;
 use tokio::sync::oneshot;
 
 use crate::output::Output;
@@ -85,10 +85,7 @@ pub(crate) struct StopSignals {
 
 impl StopSignals {
     pub(crate) fn watch() -> std::io::Result<Self> {
-        Ok(Self {
-            interrupt: signal(SignalKind::interrupt())?,
-            terminate: signal(SignalKind::terminate())?,
-        })
+        Ok(Self { interrupt: Signal::interrupt()?, terminate: Signal::terminate()? })
     }
 
     pub(crate) async fn next(&mut self) {

@@ -34,7 +34,6 @@ pub mod site;
 mod sql;
 mod sqlite;
 mod sync;
-mod sync_file;
 pub mod usage;
 
 pub use audit::{AuditEntry, AuditPage, AuditQuery, SERIES_SPAN_MAX};
@@ -57,6 +56,7 @@ pub use model::{
     AttributeValue, Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, NewRecord, Page,
     REMOVING_KIND, RecordRange, Row, RowQuery, Snapshot, Stats, Wake, WakeCursor, Write,
 };
+pub use platform::files::sync_file;
 pub use postgres::site::{NotJoined, SiteGate, SiteReader, Sites, TakeOver, lost, survey};
 pub use postgres::{
     Durability, Ended, Joining, Migration, PostgresAddress, PostgresError, PostgresExamination,
@@ -64,7 +64,6 @@ pub use postgres::{
 };
 pub use replication::{Replication, Standby};
 pub use sqlite::{Examination, RedoPolicy, Reserved, SqliteStore};
-pub use sync_file::sync_file;
 pub use uuid::Uuid;
 
 use std::ops::Range;

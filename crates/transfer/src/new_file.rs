@@ -1,11 +1,11 @@
 //! A file that only its owner can read, and that gets its name when it is complete and on the disk.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use store::sync_file;
+use platform::files::{sync_file, sync_folder};
 
 use super::error::MoveError;
 
@@ -45,9 +45,7 @@ impl NewFile {
     /// As [`Self::create`], whatever has the name now.
     pub(crate) fn beside(path: &Path, may_overwrite: bool) -> Result<Self, MoveError> {
         let partial = named(path, &format!(".{:08x}.partial", fastrand::u32(..)));
-        let mut options = OpenOptions::new();
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+        let mut options = platform::permissions::private();
         let file = options.read(true).append(true).create_new(true).open(&partial);
         let file = file.map_err(MoveError::of_file(path))?;
         Ok(Self { file, partial, path: path.to_owned(), may_overwrite })
@@ -81,7 +79,7 @@ impl NewFile {
         } else {
             return Err(ErrorKind::AlreadyExists.into());
         }
-        sync_file(&File::open(self.path.with_file_name("."))?)
+        sync_folder(&self.path.with_file_name("."))
     }
 }
 

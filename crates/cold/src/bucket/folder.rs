@@ -48,9 +48,9 @@ pub(super) async fn finish_deletion(root: &Path, name: PackName) -> object_store
                 }
             }
         }
-        match std::fs::File::open(folder) {
+        match platform::files::sync_folder(&folder) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            folder => store::sync_file(&folder?),
+            synced => synced,
         }
     };
     let finished = tokio::task::spawn_blocking(finish).await?;

@@ -133,7 +133,7 @@ fn folder(text: &str) -> Result<PathBuf, UrlError> {
         return Err(UrlError::FolderWithParameters);
     }
     let text = text.strip_prefix("localhost").filter(|rest| rest.starts_with('/')).unwrap_or(text);
-    let path = std::path::absolute(decoded(text)?);
+    let path = std::path::absolute(decoded(platform::files::path_in_url(text))?);
     let path = path.map_err(|_| UrlError::NoFolder)?;
     // This drops a slash at the end.
     Ok(path.components().collect())

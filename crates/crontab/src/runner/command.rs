@@ -50,6 +50,8 @@ pub enum Error {
     Lookup(String, io::Error),
     #[error("commands need /bin/sh, which cannot be started: {0}")]
     Shell(io::Error),
+    #[error("a crontab cannot run on Windows: run `steadfast cron` in WSL or in a container")]
+    Windows,
     #[error("the command cannot be started: {0}")]
     Start(#[from] io::Error),
 }

@@ -38,7 +38,7 @@ use self::lock::{GRACE, LOCK, Lock};
 use self::output::Output;
 use self::pid_file::AttemptId;
 use self::process::Process;
-pub(crate) use self::user::check_user;
+pub(crate) use self::user::{check_user, is_user};
 use self::worker::Worker;
 use crate::server::Server;
 

@@ -13,6 +13,10 @@ pub(crate) fn check_user(name: &str) -> Result<(), Error> {
     Account::named(name).map(drop)
 }
 
+pub(crate) fn is_user(name: &str) -> bool {
+    matches!(User::from_name(name), Ok(Some(_)))
+}
+
 pub(super) struct Account {
     name: String,
     home: String,

@@ -6,7 +6,7 @@ use std::fs;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use super::family::Family;
+use platform::processes::ProcessTree;
 
 /// The intervals between looks. A program that has called the stand-in may still have a second connection.
 pub(super) const AT_START: Duration = Duration::from_millis(5);
@@ -23,18 +23,14 @@ impl Guard {
         Self { server: addresses.into_iter().flatten().filter(|it| *it != stand_in).collect() }
     }
 
-    /// Returns when a process of this family has a connection to the server.
-    pub(super) async fn connection_of(
-        &self,
-        family: Option<Family>,
-        interval: Duration,
-    ) -> SocketAddr {
+    /// Returns when a process of this tree has a connection to the server.
+    pub(super) async fn connection_of(&self, tree: &ProcessTree, interval: Duration) -> SocketAddr {
         let mut examined = HashSet::new();
         loop {
             let mut connections = self.connections();
             connections.retain(|(_, inode)| examined.insert(inode.clone()));
             if !connections.is_empty() {
-                let sockets = sockets_of(family);
+                let sockets = sockets_of(tree);
                 if let Some((address, _)) =
                     connections.iter().find(|(_, inode)| sockets.contains(inode))
                 {
@@ -69,8 +65,8 @@ fn connection(row: &str) -> Option<(SocketAddr, String)> {
     Some((SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?), columns.nth(6)?.to_owned()))
 }
 
-fn sockets_of(family: Option<Family>) -> HashSet<String> {
-    let members = family.into_iter().flat_map(Family::members);
+fn sockets_of(tree: &ProcessTree) -> HashSet<String> {
+    let members = tree.members().into_iter();
     let files = members.flat_map(|id| fs::read_dir(format!("/proc/{id}/fd"))).flatten().flatten();
     let targets = files.filter_map(|file| fs::read_link(file.path()).ok());
     targets

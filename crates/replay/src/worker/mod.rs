@@ -1,10 +1,9 @@
 //! The user's worker program as a child process: its start, its output and its end.
 //!
 //! - `environment`: the variables that lead it to the stand-in. `guard`: notices if it goes to the real server all the same.
-//! - `family`: its processes. `output`: what they print.
+//! - `output`: what it prints.
 
 mod environment;
-mod family;
 mod guard;
 mod output;
 
@@ -16,12 +15,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::sync::{Mutex, lock};
-use nix::sys::signal::Signal;
+use platform::processes::ProcessTree;
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use self::family::Family;
 use self::guard::Guard;
 use self::output::{Output, read};
 use crate::error::{Error, Result};
@@ -50,8 +48,7 @@ impl Program {
 pub(crate) struct Process {
     child: Child,
     name: String,
-    /// `None` once it is stopped.
-    family: Option<Family>,
+    tree: ProcessTree,
     guard: Guard,
     output: Arc<Mutex<Output>>,
     readers: JoinSet<()>,
@@ -66,19 +63,17 @@ impl Process {
         let guard = Guard::new(&program.real_server, stand_in).await;
         let variables =
             environment::of_worker(std::env::vars_os(), &program.real_server, stand_in, namespace);
-        let mut command = Command::new(&program.name);
-        command.args(&program.arguments).env_clear().envs(variables).process_group(0);
-        command.env(family::MARK, std::process::id().to_string());
+        let mut command = Command::new(platform::programs::resolve(&program.name));
+        command.args(&program.arguments).env_clear().envs(variables);
         // Some workers end when their input does, so that stays open.
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let name = program.name.to_string_lossy().into_owned();
-        let mut child =
-            command.spawn().map_err(|cause| Error::Start { program: name.clone(), cause })?;
+        let (mut child, tree) = ProcessTree::spawn(&mut command)
+            .map_err(|cause| Error::Start { program: name.clone(), cause })?;
         let (output, mut readers) = (Arc::default(), JoinSet::new());
         readers.spawn(read(child.stdout.take(), Arc::clone(&output), program.shows_output));
         readers.spawn(read(child.stderr.take(), Arc::clone(&output), program.shows_output));
-        let family = child.id().map(Family::of);
-        Ok(Self { child, name, family, guard, output, readers })
+        Ok(Self { child, name, tree, guard, output, readers })
     }
 
     /// Returns when the worker has ended, or has gone to the real server.
@@ -87,8 +82,8 @@ impl Process {
         let _input = self.child.stdin.take();
         let strays = async {
             tokio::select! {
-                address = self.guard.connection_of(self.family, guard::AT_START) => address,
-                () = stand_in.first_call() => self.guard.connection_of(self.family, guard::LATER).await,
+                address = self.guard.connection_of(&self.tree, guard::AT_START) => address,
+                () = stand_in.first_call() => self.guard.connection_of(&self.tree, guard::LATER).await,
             }
         };
         tokio::select! {
@@ -97,7 +92,7 @@ impl Process {
                 Err(cause) => Error::Start { program: self.name.clone(), cause },
             },
             address = strays => {
-                self.signal(Signal::SIGKILL);
+                self.tree.kill();
                 Error::ReachedServer(address)
             }
         }
@@ -105,25 +100,12 @@ impl Process {
 
     /// Ends all its processes.
     pub(crate) async fn stop(mut self) -> Output {
-        self.signal(Signal::SIGTERM);
+        self.tree.terminate();
         // The pipes close with the last process.
         let ended = async { while self.readers.join_next().await.is_some() {} };
         let _ = timeout(STOP_TIMEOUT, ended).await;
-        self.signal(Signal::SIGKILL);
-        self.family = None;
+        drop(self.tree);
         let _ = timeout(STOP_TIMEOUT, self.child.wait()).await;
         std::mem::take(&mut lock(&self.output))
-    }
-
-    fn signal(&self, signal: Signal) {
-        if let Some(family) = self.family {
-            family.signal(signal);
-        }
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        self.signal(Signal::SIGKILL);
     }
 }

@@ -230,12 +230,7 @@ impl Line {
 
 /// A word as shells read it.
 pub(super) fn quoted(word: &str) -> Option<String> {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:@%+,=".contains(letter);
-    match word {
-        _ if word.contains(is_unprintable) => None,
-        _ if word.chars().all(is_plain) => Some(word.to_owned()),
-        _ => Some(format!("'{}'", word.replace('\'', r"'\''"))),
-    }
+    if word.contains(is_unprintable) { None } else { platform::terminal::quoted(word) }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use base::backoff::Backoff;
+use platform::signals::Signal;
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{
     BulkAction, BulkTarget, DescribeBulkActionRequest, PreviewBulkActionRequest,
@@ -14,7 +15,6 @@ use proto::temporal::api::enums::v1::BatchOperationState;
 use proto::temporal::api::workflowservice::v1::{
     DescribeBatchOperationRequest, DescribeBatchOperationResponse, StopBatchOperationRequest,
 };
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tonic::{Code, Status};
 use uuid::Uuid;
 
@@ -270,7 +270,7 @@ pub(super) fn ask(what: &str) -> Result<()> {
 }
 
 fn interrupts() -> Result<Signal> {
-    signal(SignalKind::interrupt()).map_err(CommandError::Interrupts)
+    Signal::interrupt().map_err(CommandError::Interrupts)
 }
 
 async fn watch(

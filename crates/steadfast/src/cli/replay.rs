@@ -4,10 +4,10 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::ExitCode;
 
 use console::strip_ansi_codes;
+use platform::signals::Signal;
 use replay::{
     Files, Finding, Options, Outcome, Program, Progress, Report, Selection, Server, Source,
 };
-use tokio::signal::unix::{SignalKind, signal};
 use transfer::{Progress as _, Total};
 
 use super::bar::Bar;
@@ -29,8 +29,11 @@ pub(super) async fn replay(asked: &ReplayCommand, style: Style) -> Result<ExitCo
         TextOrJson::Json => print(&(serde_json::to_string_pretty(&report)? + "\n"))?,
         TextOrJson::Text => print(&page(&report, style))?,
     };
-    if let Some(folder) =
-        asked.save.as_ref().filter(|_| report.runs > 0).and_then(|it| it.canonicalize().ok())
+    if let Some(folder) = asked
+        .save
+        .as_ref()
+        .filter(|_| report.runs > 0)
+        .and_then(|it| platform::canonicalize(it).ok())
     {
         remark(&format!(
             "The histories, with their inputs and results, are in {}\n",
@@ -63,7 +66,7 @@ async fn check(asked: &ReplayCommand) -> Result<Report> {
         _ => bar.begin("Starting the worker", Total::Unmeasured),
     };
     let mut signals = StopSignals::watch().map_err(CommandError::Interrupts)?;
-    let mut hangup = signal(SignalKind::hangup()).map_err(CommandError::Interrupts)?;
+    let mut hangup = Signal::hangup().map_err(CommandError::Interrupts)?;
     let interrupt = async {
         tokio::select! {
             () = signals.next() => {}

@@ -7,8 +7,8 @@ use client::call::SHORT;
 use client::{BoxFuture, Method, Transport};
 use crontab::{Control, Service, Source};
 use http::HeaderMap;
+use platform::signals::Signal;
 use tokio::runtime::{Builder, Handle, Runtime};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::Status;
@@ -28,10 +28,10 @@ pub(super) fn alone(
     let prepare = async move { stopper.stop().await };
     drop(stop::watch(log.clone(), prepare).map_err(ProcessError::Signals)?);
     runtime()?.block_on(async {
-        let listen = |kind| signal(kind).map_err(ProcessError::Signals);
-        let mut hangups = listen(SignalKind::hangup())?;
+        let mut hangups = Signal::hangup().map_err(ProcessError::Signals)?;
         // Scripts that were written for supercronic ask for a reload with this signal.
-        let (mut reloads, reloader) = (listen(SignalKind::user_defined2())?, control.clone());
+        let (mut reloads, reloader) =
+            (Signal::user_defined2().map_err(ProcessError::Signals)?, control.clone());
         tokio::spawn(async move {
             while reloads.recv().await.is_some() {
                 reloader.reload();

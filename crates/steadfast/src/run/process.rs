@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use api::waiting::Reason;
 use base::memory_limit;
 use node::time_skipping::TimeSkipping;
+use platform::signals::{Signal, survive_file_size_limits};
 use store::site::Wait;
 use store::survey::CommitObstacle;
 use store::{PostgresAddress, PostgresStore, SiteGate, Stopped};
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
@@ -96,8 +96,8 @@ impl Process {
         stop_signal: &mut StopSignal,
         cron: Option<&Embedded>,
     ) -> Result<Next, ProcessError> {
-        survive_file_size_limits()?;
-        let hangups = (!ends_with_terminal(&self.dev)).then(|| signal(SignalKind::hangup()));
+        survive_file_size_limits().map_err(ProcessError::Signals)?;
+        let hangups = (!ends_with_terminal(&self.dev)).then(Signal::hangup);
         let hangups = hangups.transpose().map_err(ProcessError::Signals)?;
         let start = async {
             match self.start().await {
@@ -387,7 +387,7 @@ fn reason_of(wait: &Wait) -> Reason {
 /// Whether SIGHUP ends the process. Supervisors send it to ask for a reload, and a terminal sends it when it closes. A
 /// developer's server must not stay behind then (docs/operate/tls.md#renewal).
 fn ends_with_terminal(dev: &Dev) -> bool {
-    dev.tls.options().is_none() && !dev.access.is_on() && std::fs::File::open("/dev/tty").is_ok()
+    dev.tls.options().is_none() && !dev.access.is_on() && platform::terminal::sends_hangup()
 }
 
 /// Waits until a part that the process cannot work without has ended, and returns its name.
@@ -410,13 +410,4 @@ async fn reload_at(signals: Option<Signal>, server: &Server, cron: Option<&Embed
         }
     }
     std::future::pending().await
-}
-
-/// When a file reaches the process's limit on file sizes, the write must fail as on a full disk. By default, the system
-/// sends a signal that ends the process. Tokio's handler replaces that default for good, so the receiver can be
-/// dropped.
-fn survive_file_size_limits() -> Result<(), ProcessError> {
-    /// SIGXFSZ on Linux and the BSDs, except on MIPS.
-    const FILE_SIZE_EXCEEDED: i32 = 25;
-    signal(SignalKind::from_raw(FILE_SIZE_EXCEEDED)).map(drop).map_err(ProcessError::Signals)
 }

@@ -123,6 +123,7 @@ impl PostgresAddress {
     pub fn tcp_host(&self) -> Option<(&str, u16)> {
         self.hosts.iter().find_map(|config| match config.get_hosts().first()? {
             Host::Tcp(host) => Some((&**host, hosts::port(config))),
+            #[cfg(unix)]
             Host::Unix(_) => None,
         })
     }

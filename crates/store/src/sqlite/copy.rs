@@ -4,6 +4,9 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use platform::files::sync_folder;
+use platform::permissions::give_to_owner_of;
+
 use super::open::{self, ProcessLock, beside, io_error, known_version, open_error};
 use super::{SqliteStore, check, packs, redo};
 use crate::error::StoreError;
@@ -124,21 +127,16 @@ impl Reserved {
             }
         }
         // The old log must not come back beside the new database after a power failure.
-        let folder = fs::File::open(self.file.with_file_name("."))?;
-        crate::sync_file(&folder)?;
+        let folder = self.file.with_file_name(".");
+        sync_folder(&folder)?;
         // If root restores the database of a service, the service must be able to open it.
-        #[cfg(unix)]
-        {
-            use std::os::unix::fs::{MetadataExt as _, chown};
-            let owner = kept.first().map_or_else(|| folder.metadata(), fs::metadata)?;
-            for file in [new, &beside(&self.file, "-lock")] {
-                // Only root may give a file away.
-                let _ = chown(file, Some(owner.uid()), Some(owner.gid()));
-            }
+        let original = kept.first().unwrap_or(&folder).metadata()?;
+        for file in [new, &beside(&self.file, "-lock")] {
+            give_to_owner_of(file, &original);
         }
         fs::rename(new, &self.file)?;
         self.created.clear();
-        crate::sync_file(&folder)?;
+        sync_folder(&folder)?;
         Ok(kept)
     }
 }

@@ -2,6 +2,9 @@
 
 use std::path::Path;
 
+use platform::file_system::size;
+use platform::files::room;
+
 use super::open::beside;
 use crate::model::Disk;
 
@@ -17,32 +20,4 @@ pub(super) fn disk(file: &Path) -> Option<Disk> {
 pub(super) fn planned(file: &Path) -> Option<Disk> {
     let (free, total) = room(std::path::absolute(file).ok()?.parent()?)?;
     Some(Disk { size: 0, free, total })
-}
-
-/// As in `files`, this must not ask Linux for the times of the file.
-#[cfg(target_os = "linux")]
-pub(super) fn size(file: &Path) -> Option<u64> {
-    use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
-    match statx(CWD, file, AtFlags::empty(), StatxFlags::SIZE) {
-        Ok(found) => Some(found.stx_size),
-        Err(_) => std::fs::metadata(file).ok().map(|found| found.len()),
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-pub(super) fn size(file: &Path) -> Option<u64> {
-    std::fs::metadata(file).ok().map(|found| found.len())
-}
-
-/// Bytes that this process may still write, and all bytes of the disk.
-#[cfg(unix)]
-pub(super) fn room(file: &Path) -> Option<(u64, u64)> {
-    let found = rustix::fs::statvfs(file).ok()?;
-    let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-    Some((bytes(found.f_bavail), bytes(found.f_blocks)))
-}
-
-#[cfg(not(unix))]
-pub(super) fn room(_: &Path) -> Option<(u64, u64)> {
-    Some((0, 0))
 }

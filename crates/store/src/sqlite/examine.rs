@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use platform::files::SQLITE_VFS_WITHOUT_LOCKS;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags};
 
@@ -101,27 +102,20 @@ impl Examination {
 }
 
 /// A start notices this when it creates its lock.
-#[cfg(unix)]
 fn check_writable(path: &Path) -> Result<(), StoreError> {
-    use rustix::fs::{Access, access};
     let file = beside(path, "");
     let folder = file.parent().map(|folder| (folder.to_owned(), "its folder"));
     let files =
         ["", "-wal", "-redo", "-shm", "-lock"].map(|suffix| (beside(path, suffix), "the file"));
     for (file, what) in folder.into_iter().chain(files) {
-        match access(&file, Access::WRITE_OK) {
-            Err(cause) if std::io::Error::from(cause).kind() != ErrorKind::NotFound => {
+        match platform::permissions::check_writable(&file) {
+            Err(cause) if cause.kind() != ErrorKind::NotFound => {
                 let cause = format!("{what} {}: {cause}", file.display()).into();
                 return Err(StoreError::ReadOnly { path: path.into(), cause });
             }
             _ => {}
         }
     }
-    Ok(())
-}
-
-#[cfg(not(unix))]
-fn check_writable(_: &Path) -> Result<(), StoreError> {
     Ok(())
 }
 
@@ -133,7 +127,7 @@ fn connect(path: &Path) -> rusqlite::Result<Connection> {
         return Connection::open_with_flags(immutable(path), flags | OpenFlags::SQLITE_OPEN_URI);
     }
     // After a crash, the file is whole only together with its log. Without locks, the log's index is in memory.
-    let conn = Connection::open_with_flags_and_vfs(path, flags, c"unix-none")?;
+    let conn = Connection::open_with_flags_and_vfs(path, flags, SQLITE_VFS_WITHOUT_LOCKS)?;
     conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     conn.pragma_update_and_check(None, "locking_mode", "EXCLUSIVE", |_| Ok(()))?;
     Ok(conn)

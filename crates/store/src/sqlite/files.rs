@@ -3,10 +3,11 @@
 //! When its files are deleted, moved or replaced, SQLite continues with the open ones. What it then writes is lost when
 //! the process ends. So the store checks the files before it acknowledges anything. A check takes a microsecond.
 
-use std::fs::Metadata;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use platform::FileId;
+use platform::file_system::id;
 use rusqlite::Connection;
 
 use super::open::{Purpose, beside, connect};
@@ -16,39 +17,7 @@ use crate::error::StoreError;
 #[derive(Debug)]
 pub(super) struct Files {
     path: PathBuf,
-    open: [(PathBuf, Id); 2],
-}
-
-/// The device and number of a file. They are different for any two files that exist at the same time.
-pub(super) type Id = (u64, u64);
-
-/// Does not ask Linux for the times of the file. After such a question, the next change gets a new time, and the commit
-/// must wait until that is on disk, too.
-#[cfg(target_os = "linux")]
-pub(super) fn id(path: &Path) -> std::io::Result<Id> {
-    use rustix::fs::{AtFlags, CWD, StatxFlags, makedev, statx};
-    match statx(CWD, path, AtFlags::empty(), StatxFlags::INO) {
-        Ok(found) => Ok((makedev(found.stx_dev_major, found.stx_dev_minor), found.stx_ino)),
-        // Some sandboxes do not allow this call.
-        Err(_) => std::fs::metadata(path).map(|metadata| id_of(&metadata)),
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-pub(super) fn id(path: &Path) -> std::io::Result<Id> {
-    std::fs::metadata(path).map(|metadata| id_of(&metadata))
-}
-
-#[cfg(unix)]
-fn id_of(metadata: &Metadata) -> Id {
-    use std::os::unix::fs::MetadataExt;
-    (metadata.dev(), metadata.ino())
-}
-
-/// On other systems, an open file can be neither deleted nor replaced.
-#[cfg(not(unix))]
-fn id_of(_: &Metadata) -> Id {
-    (0, 0)
+    open: [(PathBuf, FileId); 2],
 }
 
 impl Files {

@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use platform::file_system::{drop_cache, has_separate_locks, mount_id};
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 
 use super::{library, schema};
@@ -71,7 +72,6 @@ pub(super) fn open(path: &Path) -> Result<(Connection, ProcessLock), StoreError>
     if std::fs::metadata(path).is_ok_and(|found| found.len() == 0) {
         set_orphan_aside(path);
     }
-    #[cfg(target_os = "linux")]
     drop_cached_wal(path);
     // SQLite needs room to open its log.
     remove_reserve(path);
@@ -86,11 +86,10 @@ pub(super) fn remove_reserve(database: &Path) {
 
 /// Makes SQLite read the WAL from the disk. After a failed sync, Linux keeps the pages in its cache, and never writes them. SQLite would
 /// take them for a commit and append to it, so a power failure would cost all later commits.
-#[cfg(target_os = "linux")]
 fn drop_cached_wal(database: &Path) {
     // It is safe to close this file, because SQLite holds no lock on it. If it cannot be opened, SQLite reports that later.
     let Ok(wal) = File::open(beside(database, "-wal")) else { return };
-    if let Err(cause) = rustix::fs::fadvise(wal, 0, None, rustix::fs::Advice::DontNeed) {
+    if let Err(cause) = drop_cache(&wal) {
         tracing::warn!(%cause, "the system keeps the WAL in its cache; if a sync has failed before this start, restart the machine");
     }
 }
@@ -98,11 +97,8 @@ fn drop_cached_wal(database: &Path) {
 /// Creates a missing file so that only its owner can read it, because it will have payloads and the hashes of passwords.
 /// SQLite gives its other files the same permissions.
 pub(super) fn create(path: &Path) -> std::io::Result<()> {
-    let mut options = OpenOptions::new();
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     // An existing file is not opened: closing it would end the locks that SQLite has in this process.
-    match options.write(true).create_new(true).open(beside(path, "")) {
+    match platform::permissions::private().write(true).create_new(true).open(beside(path, "")) {
         Err(cause) if cause.kind() != ErrorKind::AlreadyExists => Err(cause),
         _ => Ok(()),
     }
@@ -121,9 +117,7 @@ pub(super) fn check_place(path: &Path) -> Result<(), StoreError> {
         })?;
     }
     check_file(path)?;
-    #[cfg(target_os = "linux")]
-    check_mount(path)?;
-    Ok(())
+    check_mount(path)
 }
 
 /// Refuses files with which SQLite would do harm. It would open a read-only file and fail only at the first write, it
@@ -189,7 +183,7 @@ pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
     while let Ok(target) = std::fs::read_link(&file) {
         file = file.with_file_name("").join(target);
     }
-    let file = std::fs::canonicalize(&file).unwrap_or(file);
+    let file = platform::canonicalize(&file).unwrap_or(file);
     let mut name = file.into_os_string();
     name.push(suffix);
     name.into()
@@ -197,17 +191,10 @@ pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
 
 /// Refuses a file that is a mount of its own, as containers may have it. Its log is beside it, outside of the mount, and
 /// would be lost with the container.
-#[cfg(target_os = "linux")]
 fn check_mount(path: &Path) -> Result<(), StoreError> {
-    use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
-    // Old kernels do not tell.
-    let mount = |path: &Path| {
-        let found = statx(CWD, path, AtFlags::empty(), StatxFlags::MNT_ID).ok()?;
-        (found.stx_mask & StatxFlags::MNT_ID.bits() != 0).then_some(found.stx_mnt_id)
-    };
     let file = beside(path, "");
-    let folder = file.parent().and_then(mount);
-    match mount(&file) {
+    let folder = file.parent().and_then(mount_id);
+    match mount_id(&file) {
         Some(own) if folder.is_some_and(|folder| folder != own) => Err(StoreError::Open {
             path: path.into(),
             cause: "it is mounted without its folder, where its log must be; mount the folder"
@@ -217,25 +204,10 @@ fn check_mount(path: &Path) -> Result<(), StoreError> {
     }
 }
 
-/// Whether SQLite can use the database file while it has an advisory lock. This is so on Linux, but not for files on other
-/// machines, where both have locks of the same type.
-#[cfg(target_os = "linux")]
-fn can_be_locked(path: &Path) -> bool {
-    /// NFS, SMB, SMB 2 and CIFS, from `linux/magic.h`.
-    const REMOTE: [u32; 4] = [0x6969, 0x517b, 0xfe53_4d42, 0xff53_4d42];
-    let folder = beside(path, "").parent().map(rustix::fs::statfs);
-    folder.is_some_and(|found| found.is_ok_and(|found| !REMOTE.contains(&(found.f_type as u32))))
-}
-
-#[cfg(not(target_os = "linux"))]
-fn can_be_locked(_: &Path) -> bool {
-    false
-}
-
 /// The files that a process locks while it has the database open.
 fn lock_files(path: &Path) -> Vec<PathBuf> {
     let mut files = vec![beside(path, "-lock")];
-    if can_be_locked(path) {
+    if beside(path, "").parent().is_some_and(has_separate_locks) {
         files.push(path.to_owned());
     }
     files

@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use platform::file_system::{self, allocate};
+use platform::files::room;
 use rusqlite::{Connection, ffi};
 
 use super::checkpoint::run_checkpoint;
-use super::disk;
 use super::open::{RESERVE, beside, remove_reserve};
 use super::row::unsigned;
 use crate::item::Item;
@@ -79,7 +80,7 @@ pub(super) fn is_disk_full(cause: &rusqlite::Error) -> bool {
 impl Reserve {
     pub(super) fn take(database: &Path, conn: &Connection) -> rusqlite::Result<Self> {
         let database = beside(database, "");
-        let wal_room = disk::room(&database).map_or(0, |(_, total)| WAL_ROOM_MAX.min(total / 8));
+        let wal_room = room(&database).map_or(0, |(_, total)| WAL_ROOM_MAX.min(total / 8));
         let (page_size, is_scarce) = (number(conn, "PRAGMA page_size")?, Arc::default());
         let mut reserve =
             Self { database, file: None, held: 0, wal_room, page_size, covered: 0, is_scarce };
@@ -135,7 +136,7 @@ impl Reserve {
         if lacking > 0 && self.resize(self.held.saturating_sub(lacking + OVERHEAD)).is_err() {
             self.release();
         }
-        let is_long = disk::size(&beside(&self.database, "-wal")) > Some(self.wal_room);
+        let is_long = file_system::size(&beside(&self.database, "-wal")) > Some(self.wal_room);
         let is_empty = run_checkpoint(conn, if is_long { "TRUNCATE" } else { "RESTART" });
         self.refill();
         is_empty
@@ -198,25 +199,14 @@ impl Reserve {
 
     /// By how much a checkpoint makes the file of a database of this size grow.
     fn lacking(&self, size: u64) -> u64 {
-        disk::size(&self.database).map_or(0, |written| size.saturating_sub(written))
+        file_system::size(&self.database).map_or(0, |written| size.saturating_sub(written))
     }
 
     fn free(&self) -> u64 {
-        disk::room(&self.database).map_or(u64::MAX, |(free, _)| free)
+        room(&self.database).map_or(u64::MAX, |(free, _)| free)
     }
 }
 
 fn number(conn: &Connection, pragma: &str) -> rusqlite::Result<u64> {
     conn.prepare_cached(pragma)?.query_row((), |row| unsigned(row, 0))
-}
-
-/// The length and the content of the file stay as they are.
-#[cfg(target_os = "linux")]
-fn allocate(file: &File, offset: u64, bytes: u64) -> io::Result<()> {
-    Ok(rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, offset, bytes)?)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn allocate(_: &File, _: u64, _: u64) -> io::Result<()> {
-    Err(ErrorKind::Unsupported.into())
 }

@@ -28,7 +28,7 @@ fn cpu_seconds() -> Option<f64> {
 pub(super) fn expose(started: Timestamp, out: &mut Exposition) {
     let started = started.since(Timestamp::MIN);
     let open_files = fs::read_dir("/proc/self/fd").ok().map(Iterator::count);
-    let open_files_max = rlimit::Resource::NOFILE.get_soft().ok();
+    let open_files_max = platform::limits::open_files();
     for (metric, value) in [
         (&names::PROCESS_START_TIME, Some(started.as_secs_f64())),
         (&names::PROCESS_CPU, cpu_seconds()),

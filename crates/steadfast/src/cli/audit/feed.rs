@@ -57,7 +57,8 @@ impl Feed {
         let (now, mut since, mut recent) = (Timestamp::now(), None, BTreeSet::new());
         while reader.read_until(b'\n', &mut line)? > 0 {
             if !line.ends_with(b"\n") && line.iter().zip(LINE_START).all(|(a, b)| a == b) {
-                file.set_len(length)?;
+                // On Windows, a file that is open for appending cannot be shortened.
+                File::options().write(true).open(path)?.set_len(length)?;
                 break;
             }
             let time = time_of(&line)?;

@@ -108,7 +108,6 @@ pub(super) async fn gather(Doctor { dev, security, .. }: &Doctor) -> Facts {
     let ip = if dev.ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { dev.ip };
     let address = SocketAddr::new(ip, dev.port);
     let server = if dev.port == 0 { Answers::Nobody } else { ask(address, security).await };
-    let limits = |resource: rlimit::Resource| resource.get().unwrap_or((u64::MAX, u64::MAX));
     let mut settings = Settings::default();
     let values = dev.dynamic_config_values.iter();
     Facts {
@@ -125,8 +124,8 @@ pub(super) async fn gather(Doctor { dev, security, .. }: &Doctor) -> Facts {
         settings: values.filter_map(|(name, value)| settings.set(name, value).err()).collect(),
         without_effect: dev.accepted.without_effect(),
         unknown_variables: unknown_variables(),
-        open_files_max: limits(rlimit::Resource::NOFILE).1,
-        file_size_max: Some(limits(rlimit::Resource::FSIZE).0).filter(|size| *size < u64::MAX / 2),
+        open_files_max: platform::limits::open_files_hard().unwrap_or(u64::MAX),
+        file_size_max: platform::limits::file_size(),
     }
 }
 

@@ -2,10 +2,13 @@
 
 mod template;
 
+use std::env::consts::EXE_EXTENSION;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{OpenOptionsExt, symlink};
 use std::path::{Path, PathBuf};
+
+use platform::programs::{self, SCRIPT_SUFFIX};
+use platform::{is_on_path, permissions};
 
 use self::template::{Project, name};
 use super::advice::quoted;
@@ -67,22 +70,23 @@ fn write(
     project: &Project,
     created: &mut Vec<&'static str>,
 ) -> Result<(), InitError> {
-    // The script comes last, so that a project that was cut short cannot be run.
-    let (script, rest): (Vec<_>, Vec<_>) = project.iter().partition(|(name, _)| **name == SCRIPT);
-    for (name, text) in rest.into_iter().chain(script) {
+    // The scripts come last, so that a project that was cut short cannot be run.
+    let (scripts, rest): (Vec<_>, Vec<_>) =
+        project.iter().partition(|(name, _)| name.starts_with(SCRIPT));
+    for (name, text) in rest.into_iter().chain(scripts) {
         let path = folder.join(name);
         let failed = |cause| InitError::File { path: path.clone(), cause };
-        let mode = if *name == SCRIPT { 0o777 } else { 0o666 };
-        let mut file = create(&path, mode).map_err(failed)?;
+        let options = if *name == SCRIPT { permissions::executable() } else { OpenOptions::new() };
+        let mut file = create(&path, options).map_err(failed)?;
         created.push(name);
         file.write_all(text.as_bytes()).map_err(failed)?;
     }
     Ok(())
 }
 
-fn create(path: &Path, mode: u32) -> io::Result<File> {
+fn create(path: &Path, mut options: OpenOptions) -> io::Result<File> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    OpenOptions::new().write(true).create_new(true).mode(mode).open(path)
+    options.write(true).create_new(true).open(path)
 }
 
 /// Removes what there is of a project, so that the next try finds an empty folder.
@@ -96,13 +100,13 @@ fn remove(folder: &Path, created: &[&str]) {
 }
 
 fn link_program(folder: &Path) -> io::Result<()> {
-    let link = folder.join(PROGRAM_LINK);
+    let link = folder.join(PROGRAM_LINK).with_extension(EXE_EXTENSION);
     link.parent().map_or(Ok(()), fs::create_dir_all)?;
-    symlink(std::env::current_exe()?, link)
+    programs::link(&std::env::current_exe()?, &link)
 }
 
 fn next_steps(Init { folder, kind, language }: &Init) -> String {
-    let script = folder.join(SCRIPT).to_string_lossy().into_owned();
+    let script = folder.join([SCRIPT, SCRIPT_SUFFIX].concat()).to_string_lossy().into_owned();
     let script = if script.starts_with('-') { format!("./{script}") } else { script };
     let script = quoted(&script).unwrap_or_else(|| printable(&script));
     let what = match kind {
@@ -110,17 +114,15 @@ fn next_steps(Init { folder, kind, language }: &Init) -> String {
         Kind::Job | Kind::Bullmq => "a job, its worker",
         Kind::Function => "a function, its app",
     };
-    let missing = template::runtimes(*language).iter().find(|(program, _)| !is_on_path(program));
-    let warning = missing.map_or_else(String::new, |(program, source)| {
+    let missing = template::runtimes(*language)
+        .iter()
+        .find(|(names, _)| !names.iter().copied().any(is_on_path));
+    let warning = missing.map_or_else(String::new, |(names, source)| {
+        let program = names.join(" or ");
         format!("It needs {program}, which is not on the PATH. First install {source}\n")
     });
     format!(
         "The project has {what} and a test. Its README.md explains the files.\n{warning}\
          Run it, or add the word \"test\" to test it. This starts a server if none is running:\n\n  {script}\n"
     )
-}
-
-fn is_on_path(program: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|folder| folder.join(program).is_file())
 }

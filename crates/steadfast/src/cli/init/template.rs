@@ -11,7 +11,7 @@ use crate::config::init::{Kind, Language};
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/templates.rs"));
 
 /// The texts of a project's files, by their paths in it.
-pub(super) type Project = BTreeMap<&'static str, &'static str>;
+pub(super) type Project = BTreeMap<&'static str, String>;
 
 /// `None` if the language has no such template.
 pub(super) fn project(language: Language, kind: Kind) -> Option<Project> {
@@ -23,7 +23,9 @@ pub(super) fn project(language: Language, kind: Kind) -> Option<Project> {
     let own = format!("{language}/{kind}/");
     layer(&own).next()?;
     let layers = ["common/", &format!("{language}/common/"), &own];
-    Some(layers.into_iter().flat_map(layer).collect())
+    let flags = format!("--language {language} --kind {kind}");
+    let files = layers.into_iter().flat_map(layer);
+    Some(files.map(|(path, text)| (path, text.replace("@PROJECT_FLAGS@", &flags))).collect())
 }
 
 /// The names of the languages that have this template.
@@ -41,15 +43,17 @@ pub(super) fn name(value: impl ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }
 
-/// The programs that a project needs, and where to get each.
-pub(super) fn runtimes(language: Language) -> &'static [(&'static str, &'static str)] {
+/// The programs that a project needs, with the names that each may have, and where to get each.
+pub(super) fn runtimes(language: Language) -> &'static [(&'static [&'static str], &'static str)] {
     match language {
-        Language::TypeScript => &[("npm", "Node.js 20 or newer: https://nodejs.org")],
-        Language::Python => &[("python3", "Python 3.10 or newer: https://www.python.org")],
-        Language::Go => &[("go", "Go: https://go.dev/dl")],
+        Language::TypeScript => &[(&["npm"], "Node.js 20 or newer: https://nodejs.org")],
+        Language::Python => {
+            &[(platform::programs::PYTHON, "Python 3.10 or newer: https://www.python.org")]
+        }
+        Language::Go => &[(&["go"], "Go: https://go.dev/dl")],
         Language::Java => &[
-            ("java", "a JDK 17 or newer: https://adoptium.net"),
-            ("mvn", "Maven: https://maven.apache.org"),
+            (&["java"], "a JDK 17 or newer: https://adoptium.net"),
+            (&["mvn"], "Maven: https://maven.apache.org"),
         ],
     }
 }

@@ -151,6 +151,7 @@ fn set_timeouts(config: &mut Config, given: &Parameters) -> Result<(), AddressEr
 pub(super) fn name(config: &Config) -> String {
     match config.get_hosts().first() {
         Some(Host::Tcp(name)) => name.clone(),
+        #[cfg(unix)]
         Some(Host::Unix(folder)) => folder.display().to_string(),
         None => String::new(),
     }

@@ -1,7 +1,6 @@
 //! The files that may have the password. Each new connection reads them, so it can change while the server runs.
 
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use tokio_postgres::Config;
@@ -77,7 +76,7 @@ fn look_up(file: &Path, host: &Config) -> Result<Vec<u8>, PgpassError> {
     if !metadata.is_file() {
         return Err(PgpassError::NoPlainFile);
     }
-    if metadata.permissions().mode() & 0o077 != 0 {
+    if platform::permissions::is_open_to_others(&metadata) {
         return Err(PgpassError::OpenToOthers);
     }
     let text = std::fs::read(file).map_err(unreadable)?;

@@ -1,7 +1,6 @@
 //! What tells a file from its copies.
 
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
@@ -12,11 +11,12 @@ use crate::packs::{COPY_NOTE, Identity};
 
 /// It leaves out the device, whose number may change with each mount.
 pub(super) fn of(file: &Path) -> io::Result<Identity> {
-    let (path, metadata) = (file.canonicalize()?, file.metadata()?);
+    let (path, metadata) = (platform::canonicalize(file)?, file.metadata()?);
     let created = metadata.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+    let (_, number) = platform::file_system::id(file)?;
     Ok(Identity {
         address: path.display().to_string(),
-        object: metadata.ino(),
+        object: number,
         origin: created.map(|since| since.as_nanos() as u64),
         ..Identity::default()
     })

@@ -18,10 +18,13 @@ use std::io::{self, ErrorKind, Write as _};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use super::super::files::{Id, id};
+use platform::FileId;
+use platform::file_system::id;
+use platform::files::{sync_data, sync_file, write_at};
+use platform::permissions::create_like;
+
 use super::super::open::beside;
 use crate::model::Batch;
-use crate::sync_file::{sync_data, sync_file};
 
 /// Disks and the cache of the operating system write this much at once.
 const BLOCK: usize = 4096;
@@ -41,7 +44,7 @@ pub(super) fn path_of(database: &Path) -> PathBuf {
 pub(super) struct RedoFile {
     file: File,
     path: PathBuf,
-    id: Id,
+    id: FileId,
     generation: i64,
     /// Where the next entry begins in the segment.
     end: usize,
@@ -54,7 +57,8 @@ impl RedoFile {
     pub(super) fn create(database: &Path, generation: i64) -> io::Result<Self> {
         let path = path_of(database);
         remove(database)?;
-        let file = create_like(&path, database)?;
+        // SQLite does the same for its log.
+        let file = create_like(&path, &database.metadata()?)?;
         // One block at a time. After a larger write, Linux would keep larger pages, and write them whole.
         let filled =
             (0..(2 * SEGMENT + RESERVE) / BLOCK).try_for_each(|_| (&file).write_all(&[0; BLOCK]));
@@ -217,37 +221,9 @@ fn first_body(content: &[u8], generation: i64) -> Option<&[u8]> {
     .then_some(body)
 }
 
-/// Creates a file with the permissions of the database, as SQLite does for its log.
-#[cfg(unix)]
-fn create_like(path: &Path, database: &Path) -> io::Result<File> {
-    use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
-    let database = fs::metadata(database)?;
-    let mode = database.mode() & 0o777;
-    let file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
-    // Only root may give a file away, and only root needs to.
-    let _ = fchown(&file, Some(database.uid()), Some(database.gid()));
-    Ok(file)
-}
-
-#[cfg(not(unix))]
-fn create_like(path: &Path, _: &Path) -> io::Result<File> {
-    OpenOptions::new().write(true).create_new(true).open(path)
-}
-
-/// Makes the name of a new file durable. Windows does that by itself.
+/// Makes the name of a new file durable.
 pub(super) fn sync_folder(file: &Path) -> io::Result<()> {
-    if cfg!(unix) { sync_file(&File::open(file.with_file_name("."))?) } else { Ok(()) }
-}
-
-#[cfg(unix)]
-fn write_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
-    std::os::unix::fs::FileExt::write_all_at(file, bytes, offset)
-}
-
-#[cfg(not(unix))]
-fn write_at(mut file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
-    io::Seek::seek(&mut file, io::SeekFrom::Start(offset))?;
-    file.write_all(bytes)
+    platform::files::sync_folder(&file.with_file_name("."))
 }
 
 #[cfg(test)]

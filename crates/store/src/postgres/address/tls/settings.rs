@@ -91,7 +91,7 @@ fn ignore_missing_files(given: &mut Parameters, mode: Mode) {
 }
 
 fn is_socket(host: &Config) -> bool {
-    matches!((host.get_hosts(), host.get_hostaddrs()), ([Host::Unix(_)], []))
+    matches!((host.get_hosts(), host.get_hostaddrs()), ([only], []) if !matches!(only, Host::Tcp(_)))
 }
 
 fn set_mode(host: &mut Config, mode: Mode, is_direct: bool) {

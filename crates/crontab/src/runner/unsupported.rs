@@ -1,0 +1,52 @@
+//! Takes the runner's place on Windows, which lacks cron's shell, users and sessions. A crontab can be checked there, but not run.
+
+#![expect(dead_code, reason = "only the real runner reads its orders")]
+
+mod command;
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+pub(crate) use self::command::{Command, Commands};
+pub use self::command::{Error, Stop};
+use crate::server::Server;
+
+pub(crate) const PATH: &str = "";
+
+/// None can exist, so nothing that needs one is ever called.
+pub enum Host {}
+
+impl Host {
+    /// # Errors
+    /// Always.
+    pub fn prepare() -> Result<Arc<Self>, Error> {
+        Err(Error::Windows)
+    }
+}
+
+pub(crate) struct Runner {
+    pub host: Arc<Host>,
+    pub server: Server,
+    pub queue: String,
+    pub commands: watch::Receiver<Arc<Commands>>,
+    pub stop: watch::Receiver<Stop>,
+}
+
+impl Runner {
+    pub(crate) async fn run(self) {
+        match *self.host {}
+    }
+}
+
+pub(crate) async fn run_at_start(host: Arc<Host>, _: String, _: Command, _: watch::Receiver<Stop>) {
+    match *host {}
+}
+
+pub(crate) fn check_user(_name: &str) -> Result<(), Error> {
+    Err(Error::Windows)
+}
+
+pub(crate) fn is_user(name: &str) -> bool {
+    name == "root"
+}
