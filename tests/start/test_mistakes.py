@@ -1,14 +1,17 @@
 """A mistake gets one line, overwrites nothing, and leaves no process."""
 
+import os
 import re
 import shlex
 import shutil
+import signal
 import socket
+import subprocess
 from urllib.request import urlopen
 
 import pytest
 from own_server import free_port
-from projects import Project, init
+from projects import RESULT, Project, init
 
 
 @pytest.fixture
@@ -61,8 +64,7 @@ def test_the_next_command_is_quoted_for_a_folder_with_spaces(tmp_path):
 
 @pytest.mark.parametrize(("language", "needed"), [("typescript", "Node.js"), ("python", "Python"), ("go", "Go"), ("java", "JDK")])
 def test_a_missing_runtime(tmp_path, language, needed):
-    for program in ("bash", "dirname", "mkdir"):
-        (tmp_path / program).symlink_to(shutil.which(program))
+    (tmp_path / "dirname").symlink_to(shutil.which("dirname"))
     line = only_line(Project.create(tmp_path, language, "workflow").run(code=1, PATH=str(tmp_path)))
     assert needed in line and "https://" in line
 
@@ -98,6 +100,22 @@ def test_a_worker_that_crashes(project):
     project.edit("worker.py", "worker.run()", "raise SystemExit('out of order')")
     output = project.run(code=1)
     assert "out of order" in output and "the worker has ended" in output
+
+
+def test_a_server_that_dies(project):
+    for name in ("worker.py", "start.py"):
+        (project.folder / name).write_text("import signal; print('waiting'); signal.pause()")
+    with project.start() as script:
+        script.prints("waiting")
+        commands = {pid: subprocess.check_output(["ps", "-ww", "-o", "args=", "-p", str(pid)], text=True) for pid in script.processes()}
+        (server,) = [pid for pid, command in commands.items() if "--db-filename" in command]
+        os.kill(server, signal.SIGKILL)
+        assert "run: the server has ended; its log is" in script.ends(1)
+
+
+def test_a_machine_without_bash(project, tmp_path):
+    (tmp_path / "dirname").symlink_to(shutil.which("dirname"))
+    assert RESULT in project.run(PATH=str(tmp_path))
 
 
 def test_a_result_that_never_comes(project):

@@ -34,6 +34,7 @@ mod moving;
 mod page;
 mod payloads;
 mod print;
+mod project;
 mod quota;
 mod replay;
 mod retention;
@@ -66,6 +67,7 @@ const NEEDS_ATTENTION: u8 = 2;
 
 /// Does what the command line says, and returns the exit code of the process.
 pub fn main() -> ExitCode {
+    platform::terminal::enable_colours();
     let arguments: Vec<_> = std::env::args_os().collect();
     let refuse = |message: &str| refuse(message, &arguments);
     let line = match CommandLine::read(arguments.clone()) {
@@ -142,6 +144,7 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode)> {
     let style = style();
     match tool {
         Tool::Init(flags) => Ok((init::init(flags)?, ExitCode::SUCCESS)),
+        Tool::Project(asked) => Ok((String::new(), wait_for(project::run(asked))?)),
         Tool::Work(asked) => Ok((String::new(), wait_for(work(asked, style))??)),
         Tool::Cron(asked) if asked.check => Ok((String::new(), cron::check(asked)?)),
         Tool::Cron(asked) if asked.retire => {

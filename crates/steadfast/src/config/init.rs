@@ -1,4 +1,4 @@
-//! The flags of `steadfast init`.
+//! The flags of `steadfast init`, and of the scripts in its projects.
 
 use std::path::PathBuf;
 
@@ -17,6 +17,26 @@ pub(crate) struct Init {
     /// Its language. Go has a workflow and a function, Java has only a workflow, and only TypeScript has steps.
     #[arg(short, long, alias = "lang", ignore_case = true, default_value = "typescript")]
     pub language: Language,
+}
+
+/// Users commit the scripts that pass these flags, so the flags must stay.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Project {
+    /// The calling script, which is in the project's folder.
+    #[arg(long)]
+    pub script: PathBuf,
+
+    /// As for `init`.
+    #[arg(long)]
+    pub kind: Kind,
+
+    /// As for `init`.
+    #[arg(long)]
+    pub language: Language,
+
+    /// The arguments of the script.
+    #[arg(last = true)]
+    pub words: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

@@ -18,6 +18,9 @@ Examples:
   steadfast init hello --kind job --language python
   hello/run                                       installs its packages, and runs it")]
     Init(super::init::Init),
+    /// What the script `run` of such a project calls.
+    #[command(hide = true)]
+    Project(super::init::Project),
     /// Run a crontab, with retries, timeouts, logs and alerts.
     ///
     /// Each line becomes a schedule on the server, and its command runs on this machine. Machines with the same file run each due

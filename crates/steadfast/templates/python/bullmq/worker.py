@@ -8,7 +8,8 @@ from greet import greet
 
 async def main() -> None:
     stopping = asyncio.Event()
-    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
+    loop = asyncio.get_running_loop()
+    signal.signal(signal.SIGTERM, lambda *_: loop.call_soon_threadsafe(stopping.set))
     worker = Worker("greetings", greet)
     worker.on("failed", lambda job, error: print(f"Job {job.id} has failed: {error}"))
     await stopping.wait()

@@ -1,1 +1,0 @@
-../../../kinds/function.sh
