@@ -102,6 +102,16 @@ pub(super) const SQLITE: Need = need("sqlite3", "command -v sqlite3", system("sq
 pub(super) const STRACE: Need = need("strace", "command -v strace", system("strace", "strace"));
 pub(super) const SYSTEMD: Need =
     need("systemd", "command -v systemd-analyze", system("systemd", "systemd"));
+pub(super) const ARM64: Need = need(
+    "arm64",
+    "command -v qemu-aarch64 && command -v aarch64-linux-gnu-gcc",
+    system("qemu-user gcc-aarch64-linux-gnu libc6-dev-arm64-cross", "qemu"),
+);
+pub(super) const WINE: Need = need(
+    "wine",
+    "command -v wine && command -v x86_64-w64-mingw32-gcc",
+    system("wine wine64 gcc-mingw-w64-x86-64-win32", "wine-stable mingw-w64"),
+);
 pub(super) const JAVA: Need = need(
     "java",
     "javac --release 17 -version && command -v mvn",
@@ -127,10 +137,12 @@ pub(super) const SEAWEEDFS: Need =
     need("weed", r#"command -v "$WEED""#, Source::Conda("seaweedfs=4.18"));
 pub(super) const TEMPORAL: Need =
     need("temporal", r#"command -v "$TEMPORAL""#, Source::Conda("temporalio-cli=1.7.0"));
-pub(super) const MACOS_TOOLCHAIN: Need = need(
-    "macos-toolchain",
-    "test -d target/programs/macos-toolchain/lib/rustlib/aarch64-apple-darwin",
-    Source::Conda("rust=1.93.1 rust-std-aarch64-apple-darwin=1.93.1"),
+pub(super) const CROSS_TOOLCHAIN: Need = need(
+    "cross-toolchain",
+    "test -d target/programs/cross-toolchain/lib/rustlib/aarch64-apple-darwin",
+    Source::Conda(
+        "rust=1.93.1 rust-src=1.93.1 rust-std-aarch64-apple-darwin=1.93.1 rust-std-aarch64-unknown-linux-gnu=1.93.1",
+    ),
 );
 pub(super) const MICROMAMBA: Need = need(
     "micromamba",

@@ -111,7 +111,7 @@ pub(super) const SUITES: &[Suite] = &[
         "RUSTDOCFLAGS='--deny warnings --allow rustdoc::private_intra_doc_links' \
          cargo doc --workspace --exclude steadfast-proto --lib --no-deps --document-private-items --quiet \
          --features tokio/test-util"),
-    suite("macos", Nightly, Lint, &[LINUX, MACOS_TOOLCHAIN],
+    suite("macos", Nightly, Lint, &[LINUX, CROSS_TOOLCHAIN],
         "tests/platforms/check-macos"),
     suite("embedding", Nightly, Lint, &[],
         "cargo check --locked --manifest-path samples/Cargo.toml --package embedded --quiet --target-dir target/samples"),
@@ -180,6 +180,13 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run pytest tests/promises -m nightly"),
     suite("installs", Nightly, Exclusive, &[LINUX, GIT, STRACE],
         "tests/prepare wheels && tests/run pytest tests/packages -v --durations 3 -m nightly"),
+    suite("memory-limit", Nightly, Exclusive, &[LINUX],
+        "tests/run pytest tests/operations -m nightly"),
+    suite("windows", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, WINE, MICROMAMBA],
+        "tests/platforms/build-for windows && tests/run pytest tests/platforms"),
+    suite("arm64", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, ARM64, TEMPORAL, OPENSSL],
+        "tests/platforms/build-for arm64 && export STEADFAST_BINARY=$PWD/tests/platforms/steadfast-arm64 \
+         && tests/run --server pytest tests/wire -n 3 --dist worksteal"),
     // These look for new faults, from seeds that no run has had. Their logs name the seeds.
     suite("new-seeds/machines", Nightly, Exclusive, &[],
         "export STEADFAST_FUZZ_FROM=$(date +%s) && echo STEADFAST_FUZZ_FROM=$STEADFAST_FUZZ_FROM \
