@@ -6,6 +6,7 @@ import os
 
 import pytest
 from client import refused
+from http_api import request
 from own_server import Server
 from secured import ADMIN_KEY, Secured, Visitor
 
@@ -108,3 +109,14 @@ def test_a_memory_limit_shrinks_the_cache(tmp_path):
             return server.megabytes() - before
 
     assert growth("256Mi") < growth("2Gi") * 2 / 3
+
+
+@pytest.mark.parametrize(("limit", "count"), [("256Mi", 1), ("2Gi", 4)])
+def test_a_memory_limit_shrinks_the_batch_of_a_worker(limit, count):
+    with Server("--headless", "--in-memory", "--memory-limit", limit) as server:
+        def post(operation, **body):
+            return request("POST", f"/jobs/v1/default/q/{operation}", body, address=server.http_address).json
+
+        for _ in range(4):
+            post("add", name="n", data=os.urandom(150_000).hex())
+        assert len(post("take", token="t", count=4)["jobs"]) == count

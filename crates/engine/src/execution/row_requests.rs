@@ -30,6 +30,13 @@ impl Execution {
         }
     }
 
+    /// Replaces [`crate::jobs::TAKEN_BYTES`] for a queue set.
+    pub fn limit_takes(&mut self, bytes: usize) {
+        if let Self::QueueSet(set) = self {
+            set.taken_bytes = bytes;
+        }
+    }
+
     /// Works for about a millisecond. `commits` are the last durable one, and the one that gets the writes. `is_gone` says whether
     /// the caller of a request has disconnected.
     pub fn advance<'s>(

@@ -48,6 +48,7 @@ pub use proto::steadfast::jobs::v1 as api;
 pub use refusal::Refusal;
 pub use set::State;
 pub(crate) use set::start;
+pub use transaction::TAKEN_BYTES;
 pub use validate::{needs_any_ids, validate};
 
 pub use crate::machine::set_of;

@@ -55,6 +55,8 @@ pub struct State {
     pub(super) clients: BTreeMap<(String, String, bool), (i64, Client)>,
     /// When none of them counts any more.
     pub(super) attended_until: Option<i64>,
+    /// See [`super::TAKEN_BYTES`].
+    pub(crate) taken_bytes: usize,
 }
 
 /// One call of [`State::advance`].
@@ -413,6 +415,7 @@ impl State {
         let time = self.times(batch, round.now);
         let attempt = self.driver.attempt(|rows| {
             let mut transaction = Transaction::new(rows, time, round.now, batch, operation);
+            transaction.taken_bytes = self.taken_bytes;
             let result = act(&mut transaction)?;
             Ok((result, transaction.next_expiry, transaction.has_posted, transaction.finish()))
         });
@@ -506,6 +509,7 @@ impl Rules for State {
             chores: BTreeSet::new(),
             clients: BTreeMap::new(),
             attended_until: None,
+            taken_bytes: super::TAKEN_BYTES,
         }
     }
 

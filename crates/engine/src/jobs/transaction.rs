@@ -17,6 +17,8 @@ use crate::values::downtime::Downtime;
 use crate::values::formats::queue_set::{EventId, QueueHead, SetHead};
 use crate::values::ids::Now;
 
+/// One operation takes no further job when it has this many bytes. A node with little memory lowers it.
+pub const TAKEN_BYTES: usize = 2 << 20;
 /// How many jobs or rows one operation deals with, if they may be many. This takes about a millisecond.
 pub(super) const PAGE: usize = if cfg!(test) { 8 } else { 200 };
 
@@ -81,6 +83,8 @@ pub(super) struct Transaction<'t> {
     pub(super) is_answer_full: bool,
     /// A `take` locks no job, but says whether it could.
     pub(super) only_peeks: bool,
+    /// See [`TAKEN_BYTES`].
+    pub(super) taken_bytes: usize,
     /// When an operation that has found nothing may find something, although nobody changes its queue.
     pub(super) again_at: Option<i64>,
     /// Set if the next expiry of the set may have changed.
@@ -108,6 +112,7 @@ impl<'t> Transaction<'t> {
             operation,
             is_answer_full: false,
             only_peeks: false,
+            taken_bytes: TAKEN_BYTES,
             again_at: None,
             next_expiry: None,
             has_posted: false,

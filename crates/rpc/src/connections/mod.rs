@@ -143,6 +143,8 @@ pub struct Connections {
     freed: Notify,
     /// When stalled connections were last looked for, in milliseconds.
     checked_at: AtomicU64,
+    /// When the log may warn of a lack of memory again.
+    next_warning_at: AtomicU64,
     /// For [`Connection::turn`].
     turns: Semaphore,
     /// For [`Connection::try_hold_part`].
@@ -180,6 +182,7 @@ impl Connections {
             unanswered_bytes: AtomicU64::new(0),
             freed: Notify::new(),
             checked_at: AtomicU64::new(0),
+            next_warning_at: AtomicU64::new(0),
             turns: Semaphore::new(1),
             room_for_strangers: Arc::new(Semaphore::new(scaled(STRANGERS_MAX))),
         })
@@ -266,6 +269,17 @@ impl Connections {
             .unzip();
         for at in stalled_to_close(&bytes, self.held_bytes(), enough) {
             stalled[at].close("its messages do not move, and others need the room");
+            self.warn_of_overload(now);
+        }
+    }
+
+    fn warn_of_overload(&self, now: u64) {
+        const INTERVAL_MS: u64 = 60_000;
+        if now >= self.next_warning_at.load(Ordering::Relaxed) {
+            self.next_warning_at.store(now + INTERVAL_MS, Ordering::Relaxed);
+            tracing::warn!(
+                "the memory for requests and answers is full, so the server closes connections whose messages wait"
+            );
         }
     }
 

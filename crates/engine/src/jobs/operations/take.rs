@@ -15,8 +15,6 @@ use crate::values::formats::queue_set::{LineEntry, Lock, Window};
 
 const LOCK_MS: u64 = 30_000;
 const STALLED_MAX: u32 = 1;
-/// One operation takes no further job when it has this many bytes.
-const TAKEN_BYTES: usize = 2 << 20;
 /// If the rows of the next group must be read, those of this many groups are.
 const GROUPS_AHEAD: usize = 32;
 
@@ -66,7 +64,7 @@ impl Transaction<'_> {
             return Ok(taken);
         }
         let (mut jobs, mut size, mut steps) = (Vec::new(), 0, 0);
-        while jobs.len() < take.count.max(1) as usize && size < TAKEN_BYTES {
+        while jobs.len() < take.count.max(1) as usize && size < self.taken_bytes {
             let head = &self[queue];
             if let Some(end) = head.window.full_until(rate_limit, now) {
                 taken.limited_ms = if jobs.is_empty() { until(end, now) } else { 0 };

@@ -4,14 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::fair_semaphore::FairSemaphore;
 use base::hash::HashMap;
 use base::memory_limit::scaled;
 use base::sync::{Mutex, lock};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 use uuid::Uuid;
-
-use crate::CACHE_BYTES_MAX;
 
 /// An eighth of ample memory.
 const BYTES_MAX: usize = 256 << 20;
@@ -28,6 +27,7 @@ pub(super) struct BodyBudget {
     bytes: Arc<Semaphore>,
     /// Each function may make one call beyond the budget, so that the long calls of another one cannot stop it.
     beyond: Mutex<HashMap<Function, Arc<Semaphore>>>,
+    turnstiles: Arc<FairSemaphore<Function>>,
 }
 
 pub(super) struct BodyPermit(OwnedSemaphorePermit);
@@ -39,18 +39,34 @@ impl BodyBudget {
     }
 
     fn new(bytes: usize) -> Self {
-        Self { bytes: Arc::new(Semaphore::new(bytes)), beyond: Mutex::default() }
+        Self {
+            bytes: Arc::new(Semaphore::new(bytes)),
+            beyond: Mutex::default(),
+            turnstiles: FairSemaphore::new(1, usize::MAX),
+        }
+    }
+
+    /// Takes another permit first, so that a call holds no bytes while it waits for that one. The calls of a function do this one
+    /// after the other, so that those that wait for bytes do not hold all of the other permits.
+    pub(super) async fn take_after<P>(
+        &self,
+        other: impl Future<Output = P>,
+        function: Function,
+        are_caches_overfull: impl Fn() -> bool,
+    ) -> (P, Option<BodyPermit>) {
+        let _turn = self.turnstiles.take(function.clone()).await;
+        (other.await, self.take(function, are_caches_overfull).await)
     }
 
     /// The semaphores are never closed, so there is always a permit.
-    pub(super) async fn take(
+    async fn take(
         &self,
         function: Function,
-        cached_bytes: impl Fn() -> usize,
+        are_caches_overfull: impl Fn() -> bool,
     ) -> Option<BodyPermit> {
         let within = async {
             let permit = Arc::clone(&self.bytes).acquire_many_owned(ESTIMATE).await;
-            let _ = timeout(BACKPRESSURE_MAX, room_in_caches(cached_bytes)).await;
+            let _ = timeout(BACKPRESSURE_MAX, room_in_caches(are_caches_overfull)).await;
             permit
         };
         let beyond = async { self.beyond_for(function).acquire_owned().await };
@@ -70,8 +86,8 @@ impl BodyBudget {
 }
 
 /// A run that has ended cannot leave its cache until the event bus has taken its last event. Calls must not end runs faster than that.
-async fn room_in_caches(cached_bytes: impl Fn() -> usize) {
-    while cached_bytes() > scaled(CACHE_BYTES_MAX + CACHE_BYTES_MAX / 2) {
+async fn room_in_caches(are_caches_overfull: impl Fn() -> bool) {
+    while are_caches_overfull() {
         sleep(CHECK_EVERY).await;
     }
 }
@@ -92,8 +108,9 @@ mod tests {
     #[tokio::test]
     async fn large_calls_wait_but_stop_no_other_function() {
         let budget = BodyBudget::new(5 << 20);
-        let take =
-            |name: &str| budget.take((Uuid::nil(), name.to_owned()), || 0).now_or_never().flatten();
+        let take = |name: &str| {
+            budget.take((Uuid::nil(), name.to_owned()), || false).now_or_never().flatten()
+        };
         let (mut first, _beyond) = (take("a").unwrap(), take("a").unwrap());
         assert!(take("a").is_none());
         assert!(take("b").is_some());
@@ -101,12 +118,24 @@ mod tests {
         assert!(take("a").is_some());
     }
 
+    #[tokio::test]
+    async fn calls_that_wait_leave_the_permits_to_others() {
+        let (budget, others) = (BodyBudget::new(5 << 20), Semaphore::new(0));
+        let call = || budget.take_after(others.acquire(), Function::default(), || false);
+        let mut calls = Box::pin(futures_util::future::join_all((0..10).map(|_| call())));
+        assert!(calls.as_mut().now_or_never().is_none());
+        assert_eq!(budget.bytes.available_permits(), 5 << 20);
+        others.add_permits(10);
+        assert!(calls.as_mut().now_or_never().is_none());
+        assert_eq!(others.available_permits(), 7, "two calls run, and one waits for bytes");
+    }
+
     #[tokio::test(start_paused = true)]
     async fn full_caches_delay_calls_but_do_not_stop_them() {
         let (budget, began) = (BodyBudget::new(5 << 20), tokio::time::Instant::now());
-        let _beyond = budget.take(Function::default(), || usize::MAX).await.unwrap();
+        let _beyond = budget.take(Function::default(), || true).await.unwrap();
         assert_eq!(began.elapsed(), Duration::ZERO);
-        assert!(budget.take(Function::default(), || usize::MAX).await.is_some());
+        assert!(budget.take(Function::default(), || true).await.is_some());
         assert!(began.elapsed() >= BACKPRESSURE_MAX);
     }
 }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use base::fair_semaphore::Permit;
 use base::secret::Secret;
 use engine::events::function_run::answer::{Answer, Failure, Outcome};
 use engine::events::function_run::{CALL_TIME_MAX, Input, Sdk};
@@ -117,8 +118,7 @@ impl Caller {
         }
         let mut served = Ok(());
         let claim = async {
-            let mut body = self.body_permit(key, offer).await;
-            let permit = self.permits.of_namespaces.take(key.namespace).await;
+            let (permit, mut body) = self.last_permits(key, offer).await;
             let Some(under_way) = self.functions.drain.begin_call(Some(shard(key))) else {
                 served = Err(Draining);
                 return None;
@@ -140,10 +140,18 @@ impl Caller {
         served
     }
 
-    async fn body_permit(&self, key: &ExecutionKey, offer: &FunctionOffer) -> Option<BodyPermit> {
-        let budget = self.bodies.as_ref()?;
+    /// Waits for room in the namespace, and in memory.
+    async fn last_permits(
+        &self,
+        key: &ExecutionKey,
+        offer: &FunctionOffer,
+    ) -> (Permit<Uuid>, Option<BodyPermit>) {
+        let of_namespace = self.permits.of_namespaces.take(key.namespace);
+        let Some(budget) = &self.bodies else { return (of_namespace.await, None) };
         let function = (key.namespace, offer.function_id.clone());
-        budget.take(function, || self.executions.shards.cached_bytes()).await
+        budget
+            .take_after(of_namespace, function, || self.executions.shards.are_caches_overfull())
+            .await
     }
 
     async fn claim(

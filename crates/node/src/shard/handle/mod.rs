@@ -22,6 +22,7 @@ pub(super) mod write_check;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use base::memory_limit::scaled;
 use base::sync::Mutex;
 use clock::Clock;
 use engine::Namespace;
@@ -48,6 +49,7 @@ use super::inbox::call::{Call, InboxEntry, Target};
 use super::inbox::{Inbox, Inboxes};
 use super::stream_checks::StreamChecks;
 use super::wake_ups::{Note, WakeUps};
+use crate::CACHE_BYTES_MAX;
 use crate::registry::namespaces::NamespaceById;
 
 /// The handle to all shards of this node. Cheap to clone.
@@ -78,8 +80,10 @@ impl Shards {
         self.shared.stopping.load(Ordering::Acquire)
     }
 
-    pub(crate) fn cached_bytes(&self) -> usize {
-        self.shared.counters.cached_bytes()
+    /// Whether the caches exceed their limit by half, because their runs cannot leave. A tiny limit counts as the default one.
+    pub(crate) fn are_caches_overfull(&self) -> bool {
+        let limit = self.shared.limits.cache_bytes_max.unwrap_or(0).max(scaled(CACHE_BYTES_MAX));
+        self.shared.counters.cached_bytes() > limit.saturating_add(limit / 2)
     }
 
     /// How many shards serve here, and how many there are.

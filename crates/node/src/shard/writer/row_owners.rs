@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use base::memory_limit::scaled;
 use engine::events::event_bus::BusContext;
 use engine::execution::{
     Effect, JobRequest, Kind, MessageAnswer, RowAnswer, RowRequest, StartInput,
 };
-use engine::jobs::request;
+use engine::jobs::{TAKEN_BYTES, request};
 use engine::owned_rows::{Advanced, Ticket};
 use engine::values::downtime::Downtime;
 use futures_util::FutureExt as _;
@@ -57,6 +58,7 @@ impl Shard {
         let submitted = self.cache.get_mut(run_id).and_then(|cell| {
             // Workers could not extend their locks while the store was away.
             cell.state.server_came_back(Downtime::restart(self.epoch.store_back));
+            cell.state.limit_takes(scaled(TAKEN_BYTES));
             Some((cell.state.submit(request, now)?, cell))
         });
         let Some((ticket, cell)) = submitted else {
