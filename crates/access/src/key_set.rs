@@ -271,7 +271,7 @@ impl KeySet {
     async fn fetch(&self, address: &str) -> Result<Bytes, KeysError> {
         if !is_url(address) {
             let path = address.strip_prefix("file://").unwrap_or(address).to_owned();
-            let read = tokio::task::spawn_blocking(move || std::fs::read(path)).await;
+            let read = tokio::task::spawn_blocking(move || base::text_file::read_bytes(path)).await;
             return Ok(read??.into());
         }
         let mut address = address.parse::<Uri>()?;

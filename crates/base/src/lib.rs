@@ -16,3 +16,4 @@ pub mod memory_limit;
 pub mod offload;
 pub mod secret;
 pub mod sync;
+pub mod text_file;

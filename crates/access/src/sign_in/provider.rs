@@ -340,7 +340,7 @@ impl Provider {
     /// `None` without a file, or while the file is missing or empty. The secret from the start is then the best guess.
     async fn read_client_secret(&self) -> Option<Secret> {
         let file = self.options.client_secret_file.clone()?;
-        let read = tokio::task::spawn_blocking(|| std::fs::read_to_string(file)).await.ok()?;
+        let read = tokio::task::spawn_blocking(|| base::text_file::read(file)).await.ok()?;
         let warn = |error: &std::io::Error| {
             tracing::warn!(%error, "cannot read --oidc-client-secret-file; using the secret from the start");
         };
@@ -384,7 +384,10 @@ impl Provider {
         }
         self.ask(request, encode_form(&form)).await.inspect_err(|error| match error {
             SsoError::Provider(cause) => tracing::warn!("single sign-on has failed: {cause}"),
-            SsoError::Refused(code) if code == "invalid_client" => {
+            // Keycloak answers with the second code.
+            SsoError::Refused(code)
+                if code == "invalid_client" || code == "unauthorized_client" =>
+            {
                 tracing::warn!(
                     "the provider does not accept --oidc-client-id or the client secret"
                 );

@@ -67,7 +67,7 @@ struct File {
 impl File {
     fn read(flag: &'static str, path: &Path) -> Result<Self, TlsError> {
         let file = Self { flag, path: path.to_owned(), content: Vec::new() };
-        match std::fs::read(path) {
+        match base::text_file::read_bytes(path) {
             Ok(content) => Ok(Self { content, ..file }),
             Err(error) => Err(file.error(format!("cannot be read: {error}"))),
         }

@@ -122,7 +122,7 @@ fn pem(what: &str, path: Option<&Path>, data: Option<&Secret>) -> Result<Option<
         }
         (Some(path), None) => {
             let flag = format!("--tls-{what}-path: {}", path.display());
-            std::fs::read(path).map(Some).map_err(CommandError::unreadable(&flag))
+            base::text_file::read_bytes(path).map(Some).map_err(CommandError::unreadable(&flag))
         }
         (None, data) => Ok(data.map(|data| data.expose().into())),
     }
@@ -159,8 +159,10 @@ fn refusal(remote: &Remote, status: &Status) -> String {
     let reason = detail.map(|detail| detail.reason).filter(|reason| !reason.is_empty());
     let reason = reason.as_deref().unwrap_or(status.message()).trim_end_matches('.');
     let hint = match remote.security.api_key() {
-        Some(_) => "--api-key or TEMPORAL_API_KEY passes another key",
-        None => "pass an API key with --api-key or TEMPORAL_API_KEY",
+        Some(_) => {
+            "--api-key or TEMPORAL_API_KEY passes another key; both come before STEADFAST_API_KEY"
+        }
+        None => "pass an API key with --api-key, STEADFAST_API_KEY or TEMPORAL_API_KEY",
     };
     format!("the server refuses this: {reason}; {hint}")
 }

@@ -98,7 +98,7 @@ impl SignInFlags {
         else {
             return Ok(None);
         };
-        let read = |file: &PathBuf| match std::fs::read_to_string(file) {
+        let read = |file: &PathBuf| match base::text_file::read(file) {
             Ok(text) => Ok(Secret::from(text.trim().to_owned())),
             Err(cause) => Err(FlagError::Unreadable {
                 flag: "--oidc-client-secret-file",

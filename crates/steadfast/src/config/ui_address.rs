@@ -9,9 +9,10 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 const ENCODED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'%');
 
-/// `/tools/steadfast`, or nothing for the root.
+/// `/tools/steadfast`, or nothing for the root. Of a whole URL, only the path counts.
 pub(super) fn parse_path(text: &str) -> Result<String, Infallible> {
-    let segments = text.trim().split('/').filter(|segment| !matches!(*segment, "" | "." | ".."));
+    let path = if text.contains("://") { split_url(text.trim()).1 } else { text.trim() };
+    let segments = path.split('/').filter(|segment| !matches!(*segment, "" | "." | ".."));
     Ok(segments.map(|segment| format!("/{}", utf8_percent_encode(segment, ENCODED))).collect())
 }
 

@@ -15,7 +15,7 @@ pub(super) fn parse_ip(text: &str) -> Result<IpAddr, &'static str> {
 }
 
 pub(super) fn parse_truth_value(text: &str) -> Result<bool, &'static str> {
-    match text.to_ascii_lowercase().as_str() {
+    match text.trim().to_ascii_lowercase().as_str() {
         "true" | "t" | "1" | "yes" | "on" => Ok(true),
         "false" | "f" | "0" | "no" | "off" => Ok(false),
         _ => Err("must be true or false"),

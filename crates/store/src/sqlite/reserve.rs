@@ -124,7 +124,8 @@ impl Reserve {
             self.covered = self.covered.max(self.size(conn)?);
             return Ok(());
         }
-        let cause = "the disk is full, except for the room that deletions need".to_owned();
+        let except = if self.held > 0 { ", except for the room that deletions need" } else { "" };
+        let cause = format!("the disk is full{except}");
         Err(rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_FULL), Some(cause)))
     }
 

@@ -50,7 +50,7 @@ impl PasswordFiles {
         if let Some(file) = &self.plain {
             let text = std::fs::read_to_string(file);
             let text = text.map_err(|cause| PasswordFileError { file: file.clone(), cause })?;
-            host.password(text.trim_end_matches(['\r', '\n']));
+            host.password(text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']));
         }
         let Some(file) = self.pgpass.as_ref().filter(|_| host.get_password().is_none()) else {
             return Ok(None);
