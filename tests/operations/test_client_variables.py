@@ -63,3 +63,9 @@ def test_an_empty_variable_means_the_default(shell, secured):
 def test_an_empty_namespace_of_temporal_is_refused(shell):
     error = shell.error(*ADD, STEADFAST_NAMESPACE="", TEMPORAL_NAMESPACE="")
     assert "namespace" in error.lower() and "default" not in error
+
+
+def test_health_says_that_it_does_not_follow_the_url(shell, secured):
+    health = ("health", "--http-port", secured.ports[1])
+    assert "not STEADFAST_URL" in warnings(shell, *health, STEADFAST_URL="http://127.0.0.1:1")[0]
+    assert not warnings(shell, *health, STEADFAST_URL=f"http://{secured.http_address}")

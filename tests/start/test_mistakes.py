@@ -7,11 +7,12 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 from urllib.request import urlopen
 
 import pytest
 from own_server import free_port
-from projects import RESULT, Project, init
+from projects import RESULT, Project, Script, init
 
 
 @pytest.fixture
@@ -72,6 +73,24 @@ def test_a_missing_runtime(tmp_path, language, needed):
 def test_a_missing_server_program(project):
     (project.folder / ".steadfast/steadfast").unlink()
     assert "not on the PATH" in only_line(project.run(code=1))
+    assert "not on the PATH" in only_line(project.run("replay", code=2))
+
+
+def test_an_older_program_on_the_path(project, tmp_path):
+    (tmp_path / "steadfast").symlink_to(shutil.which("false"))
+    assert RESULT in project.run(PATH=f"{tmp_path}:{os.environ['PATH']}")
+
+
+def test_another_namespace_for_jobs(project):
+    assert "although STEADFAST_JOBS_NAMESPACE is billing" in project.run(STEADFAST_JOBS_NAMESPACE="billing")
+
+
+def test_a_closed_terminal_under_nohup(project):
+    with Script(["nohup", project.folder / "run", "server"], project.variables) as server:
+        server.prints("Ctrl-C")
+        server.process.send_signal(signal.SIGHUP)
+        assert "Using the server" in project.run()
+        server.interrupt()
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1:7243", "http://", "http://a b"])
@@ -102,15 +121,25 @@ def test_a_worker_that_crashes(project):
     assert "out of order" in output and "the worker has ended" in output
 
 
-def test_a_server_that_dies(project):
+@pytest.mark.parametrize("words", [(), ("worker",)])
+def test_a_server_that_dies(project, words):
     for name in ("worker.py", "start.py"):
         (project.folder / name).write_text("import signal; print('waiting'); signal.pause()")
-    with project.start() as script:
+    with project.start(*words) as script:
         script.prints("waiting")
         commands = {pid: subprocess.check_output(["ps", "-ww", "-o", "args=", "-p", str(pid)], text=True) for pid in script.processes()}
         (server,) = [pid for pid, command in commands.items() if "--db-filename" in command]
         os.kill(server, signal.SIGKILL)
         assert "run: the server has ended; its log is" in script.ends(1)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it needs Linux")
+def test_a_killed_script_leaves_no_worker_with_old_code(project):
+    (project.folder / "worker.py").write_text("import signal; print('waiting'); signal.pause()")
+    with project.start("worker") as script:
+        script.prints("waiting")
+        script.process.kill()
+        script.ends(-signal.SIGKILL)
 
 
 def test_a_machine_without_bash(project, tmp_path):

@@ -118,8 +118,14 @@ impl Answer {
                 api::RespondWorkflowTaskFailedRequest::decode(payload.data).unwrap_or_default();
             return Self::of_failure(request.cause(), request.failure);
         }
-        let request = api::RespondWorkflowTaskCompletedRequest::decode(payload.data);
-        request.map(|request| Self::of_commands(request.commands)).unwrap_or_default()
+        match api::RespondWorkflowTaskCompletedRequest::decode(payload.data) {
+            Ok(request) => Self::of_commands(request.commands),
+            Err(cause) => {
+                let message = format!("the worker's reply cannot be read: {cause}");
+                let failure = Failure { message, ..Failure::default() };
+                Self::of_failure(WorkflowTaskFailedCause::Unspecified, Some(failure))
+            }
+        }
     }
 
     /// The answer that the worker would have given without the sentinel. `None` if it has not got that far.

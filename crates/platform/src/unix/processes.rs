@@ -1,6 +1,8 @@
 //! Starts a program so that it can be ended with all its descendants. A command such as `npm start` has the real program as a child,
 //! and `timeout` even gives it a new process group.
 
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::ExitStatus;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::{fs, io};
 
@@ -19,9 +21,12 @@ pub struct ProcessTree {
 }
 
 impl ProcessTree {
+    /// Call it on the main thread: on Linux, the program gets SIGTERM when the calling thread ends.
     pub fn spawn(command: &mut Command) -> io::Result<(Child, Self)> {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let id = format!("{}.{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+        #[cfg(target_os = "linux")]
+        end_with_this_thread(command);
         let child = command.process_group(0).env(MARK, &id).spawn()?;
         let leader = child.id().map(|id| Pid::from_raw(id.cast_signed()));
         let group = leader.ok_or_else(|| io::Error::other("the new process has no id"))?;
@@ -67,7 +72,21 @@ impl Drop for ProcessTree {
     }
 }
 
+/// Otherwise a kill of this process would leave a worker behind, which goes on with its old code.
+#[cfg(target_os = "linux")]
+#[expect(unsafe_code, reason = "only the child can ask for this")]
+fn end_with_this_thread(command: &mut Command) {
+    // SAFETY: the closure makes one system call, and neither allocates nor locks.
+    unsafe { command.pre_exec(|| Ok(nix::sys::prctl::set_pdeathsig(Signal::SIGTERM)?)) };
+}
+
 fn all_processes() -> impl Iterator<Item = Pid> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Pid::from_raw))
+}
+
+/// As a shell reports it.
+pub fn exit_code(status: ExitStatus) -> u8 {
+    let code = status.code().or_else(|| Some(128 + status.signal()?));
+    code.and_then(|code| code.try_into().ok()).unwrap_or(u8::MAX)
 }

@@ -3,6 +3,7 @@
 #![expect(unsafe_code, reason = "the standard library has no job objects")]
 
 use std::os::windows::io::{AsRawHandle as _, HandleOrNull, OwnedHandle};
+use std::process::ExitStatus;
 use std::{io, ptr};
 
 use tokio::process::{Child, Command};
@@ -67,4 +68,9 @@ fn new_job() -> io::Result<OwnedHandle> {
 
 fn checked(success: i32) -> io::Result<()> {
     if success == 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
+}
+
+/// The code of a crash does not fit into a byte.
+pub fn exit_code(status: ExitStatus) -> u8 {
+    status.code().and_then(|code| code.try_into().ok()).unwrap_or(u8::MAX)
 }

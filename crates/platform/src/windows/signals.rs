@@ -42,6 +42,10 @@ impl Signal {
     }
 }
 
+pub fn ignores_hangups() -> bool {
+    false
+}
+
 pub fn survive_file_size_limits() -> io::Result<()> {
     Ok(())
 }

@@ -2,6 +2,8 @@
 
 use winapi_util::console::Console;
 
+pub const LOST_QUOTES: &str = "; if you have typed double quotes, the shell has removed them, so pass the JSON in a file (see --help)";
+
 pub fn sends_hangup() -> bool {
     false
 }
@@ -21,4 +23,10 @@ pub fn quoted(word: &str) -> Option<String> {
     }
     let is_safe = !word.contains(['"', '“', '”', '„', '%', '$', '`']) && !word.ends_with('\\');
     is_safe.then(|| format!("\"{word}\""))
+}
+
+/// PowerShell would only print a path in quotes.
+pub fn invocation(script: &str) -> Option<String> {
+    let word = quoted(&script.replace('/', r"\"))?;
+    Some(if word.starts_with('"') { format!("cmd /c call {word}") } else { word })
 }

@@ -65,6 +65,8 @@ impl Process {
             environment::of_worker(std::env::vars_os(), &program.real_server, stand_in, namespace);
         let mut command = Command::new(platform::programs::resolve(&program.name));
         command.args(&program.arguments).env_clear().envs(variables);
+        // On Windows, Python would write to a pipe in a legacy code page.
+        command.env("PYTHONIOENCODING", "utf-8");
         // Some workers end when their input does, so that stays open.
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let name = program.name.to_string_lossy().into_owned();

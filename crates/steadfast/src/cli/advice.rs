@@ -233,6 +233,13 @@ pub(super) fn quoted(word: &str) -> Option<String> {
     if word.contains(is_unprintable) { None } else { platform::terminal::quoted(word) }
 }
 
+/// The command that starts a script, or else its name.
+pub(super) fn invocation(script: &str) -> String {
+    let command =
+        platform::terminal::invocation(script).filter(|_| !script.contains(is_unprintable));
+    command.unwrap_or_else(|| super::page::printable(script))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

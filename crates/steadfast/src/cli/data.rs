@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::{self, Read, stdin};
 use std::path::Path;
 
+use platform::terminal::LOST_QUOTES;
+
 use super::error::{CommandError, Result, user_error};
 use super::page::printable;
 use crate::config::calling::Data;
@@ -15,6 +17,7 @@ const SIZE_MAX: u64 = 128 << 20;
 pub(super) struct Given {
     /// Where it is from, for errors.
     source: String,
+    is_argument: bool,
     pub text: String,
 }
 
@@ -28,7 +31,7 @@ impl Given {
     pub(super) fn of_argument(name: &str, text: &str) -> Result<Self> {
         match text {
             "-" => Self::of_file(Path::new(text)),
-            _ => Self::new(name.to_owned(), Ok(text.to_owned())),
+            _ => Ok(Self { is_argument: true, ..Self::new(name.to_owned(), Ok(text.to_owned()))? }),
         }
     }
 
@@ -44,12 +47,13 @@ impl Given {
         if text.trim().is_empty() {
             return Err(user_error!("{source} is empty; give JSON, such as {{}}"));
         }
-        Ok(Self { source, text })
+        Ok(Self { source, is_argument: false, text })
     }
 
     pub(super) fn json(&self) -> Result<String> {
         let json = text::typed::json(&self.text).map(|json| json.trim().to_owned());
-        json.map_err(|mistake| user_error!("{}: {mistake}", self.source))
+        let advice = if self.is_argument && !self.text.contains('"') { LOST_QUOTES } else { "" };
+        json.map_err(|mistake| user_error!("{}: {mistake}{advice}", self.source))
     }
 }
 

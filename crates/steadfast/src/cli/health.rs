@@ -14,16 +14,24 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
+use super::context::remark;
 use super::error::{Result, user_error};
+use crate::config::client_variables::url_leads_away_from;
 use crate::config::health::Health;
 
 const BODY_BYTES_MAX: usize = 16 << 10;
 
 pub(super) async fn health(asked: &Health) -> Result<String> {
     let address = asked.address();
+    if url_leads_away_from(address.port()) {
+        remark(&format!(
+            "warning: this checks {address}, and not STEADFAST_URL; `steadfast status` checks a remote server\n"
+        ));
+    }
     let (path, state) = if asked.live { ("/healthz", "healthy") } else { ("/readyz", "ready") };
     let answer = tokio::time::timeout(asked.timeout, ask(address, path)).await;
-    match answer.unwrap_or_else(|late| Err(late.into())) {
+    let late = |_| user_error!("no server answers at {address} in time; --timeout allows more");
+    match answer.map_err(late)? {
         Ok((StatusCode::OK, _)) => Ok(format!("The server at {address} is {state}.\n")),
         Ok((status, why)) => {
             Err(user_error!("the server at {address} is not {state} ({status}): {}", why.trim()))

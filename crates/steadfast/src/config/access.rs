@@ -135,7 +135,7 @@ impl AccessFlags {
             "\nSign in as the first admin. The server shows this only once; --reset-admin makes new secrets.\n\n  \
              In the web UI:     user admin, password {password}\n  \
              On a command line: export TEMPORAL_API_KEY={key}{tls}\n\n\
-             Then give each worker its own key: steadfast access create-key NAME --role default:worker\n"
+             Then give each worker its own key, in STEADFAST_API_KEY or TEMPORAL_API_KEY:\n  steadfast access create-key NAME --role default:worker\n"
         )
     }
 

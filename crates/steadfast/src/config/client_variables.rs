@@ -17,7 +17,8 @@ const OF_SERVER: [&str; 5] = [
 
 /// An empty variable counts as not set.
 pub(crate) fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
+    Some(std::env::var_os(name)?.to_string_lossy().trim().to_owned())
+        .filter(|value| !value.is_empty())
 }
 
 pub(crate) fn address() -> Option<String> {
@@ -91,7 +92,25 @@ pub(super) fn conflicts(matches: &ArgMatches) -> Vec<String> {
         let is_implicit = given.value_source(flag) != Some(ValueSource::CommandLine);
         is_implicit.then(|| format!("this command uses the {flag} {used}, although {name} is {other}; --{flag} chooses one"))
     };
-    others.into_iter().filter_map(conflict).collect()
+    others.into_iter().filter_map(conflict).chain(unused_url(given)).collect()
+}
+
+/// With only `STEADFAST_URL`, a command would call this machine, and the workers another one.
+fn unused_url(given: &ArgMatches) -> Option<String> {
+    let used: &String = given.try_get_one("address").ok()??;
+    let is_default =
+        address().is_none() && given.value_source("address") == Some(ValueSource::DefaultValue);
+    (is_default && url_leads_away_from(7243)).then(|| {
+        format!("this command uses the address {used}, and not STEADFAST_URL; set STEADFAST_ADDRESS, too")
+    })
+}
+
+/// Whether `STEADFAST_URL` names something else than this port of this machine.
+pub(crate) fn url_leads_away_from(port: u16) -> bool {
+    let url = variable("STEADFAST_URL").and_then(|url| url.parse::<http::Uri>().ok());
+    url.is_some_and(|url| {
+        url.port_u16() != Some(port) || !url.host().is_some_and(base::hosts::is_loopback)
+    })
 }
 
 #[cfg(test)]

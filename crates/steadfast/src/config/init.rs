@@ -21,7 +21,7 @@ pub(crate) struct Init {
 
 /// Users commit the scripts that pass these flags, so the flags must stay.
 #[derive(Debug, Clone, Args)]
-pub(crate) struct Project {
+pub(crate) struct ProjectCommand {
     /// The calling script, which is in the project's folder.
     #[arg(long)]
     pub script: PathBuf,

@@ -20,7 +20,7 @@ Examples:
     Init(super::init::Init),
     /// What the script `run` of such a project calls.
     #[command(hide = true)]
-    Project(super::init::Project),
+    Project(super::init::ProjectCommand),
     /// Run a crontab, with retries, timeouts, logs and alerts.
     ///
     /// Each line becomes a schedule on the server, and its command runs on this machine. Machines with the same file run each due

@@ -85,7 +85,11 @@ impl Sockets {
 impl SharedSockets {
     /// For the current runtime.
     pub(super) fn into_ports(self) -> io::Result<Ports> {
-        let register = tokio::net::TcpListener::from_std;
+        let register = |socket: TcpListener| {
+            // Windows does not promise that a clone keeps this mode.
+            socket.set_nonblocking(true)?;
+            tokio::net::TcpListener::from_std(socket)
+        };
         Ok(Ports {
             grpc: register(self.grpc)?,
             http: register(self.http)?,

@@ -11,8 +11,7 @@ use platform::programs::{self, SCRIPT_SUFFIX};
 use platform::{is_on_path, permissions};
 
 use self::template::{Project, name};
-use super::advice::quoted;
-use super::page::printable;
+use super::advice::invocation;
 use crate::config::init::{Init, Kind};
 
 /// The script that installs, runs and tests a project.
@@ -108,7 +107,7 @@ fn link_program(folder: &Path) -> io::Result<()> {
 fn next_steps(Init { folder, kind, language }: &Init) -> String {
     let script = folder.join([SCRIPT, SCRIPT_SUFFIX].concat()).to_string_lossy().into_owned();
     let script = if script.starts_with('-') { format!("./{script}") } else { script };
-    let script = quoted(&script).unwrap_or_else(|| printable(&script));
+    let script = invocation(&script);
     let what = match kind {
         Kind::Workflow | Kind::Steps => "a workflow, its worker",
         Kind::Job | Kind::Bullmq => "a job, its worker",

@@ -12,9 +12,8 @@ use std::path::Path;
 use std::process::{ExitCode, ExitStatus, Stdio};
 use std::time::Duration;
 
-use platform::signals::Signal;
-use tokio::io::{AsyncBufReadExt as _, BufReader};
-use tokio::process::ChildStdout;
+use platform::signals::{Signal, ignores_hangups};
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -23,17 +22,16 @@ use self::server::OwnServer;
 use self::settings::{Settings, run_timeout, variables_with};
 use self::supervisor::{ChildId, POLL_INTERVAL, Supervisor, own_path};
 use self::toolchain::{Program, Toolchain};
-use super::advice::quoted;
+use super::advice::invocation;
 use super::context::remark;
-use super::page::printable;
 use super::replay::INCOMPLETE;
-use crate::config::init::{Kind, Project};
+use crate::config::init::{Kind, ProjectCommand};
 
 const USAGE: &str = include_str!("usage.txt");
 const WRONG_USAGE: u8 = 2;
 
 /// Leaves no process behind.
-pub(super) async fn run(project: &Project) -> ExitCode {
+pub(super) async fn run(project: &ProjectCommand) -> ExitCode {
     let settings = Settings::read(project.kind);
     let mut runner = Runner { project, settings, supervisor: Supervisor::default(), server: None };
     let outcome = tokio::select! {
@@ -53,18 +51,19 @@ pub(super) async fn run(project: &Project) -> ExitCode {
 
 /// Waits for a signal, and returns the exit code that a shell has for it.
 async fn interrupted() -> std::io::Result<ExitCode> {
+    let outlives_terminal = ignores_hangups();
     let mut hangup = Signal::hangup()?;
     let mut interrupt = Signal::interrupt()?;
     let mut terminate = Signal::terminate()?;
     Ok(ExitCode::from(tokio::select! {
-        _ = hangup.recv() => 129,
+        _ = hangup.recv(), if !outlives_terminal => 129,
         _ = interrupt.recv() => 130,
         _ = terminate.recv() => 143,
     }))
 }
 
 struct Runner<'a> {
-    project: &'a Project,
+    project: &'a ProjectCommand,
     settings: Settings,
     supervisor: Supervisor,
     server: Option<OwnServer>,
@@ -125,24 +124,27 @@ impl Runner<'_> {
         let mut command = toolchain.command(Program::Worker, &self.supervisor)?;
         // An event only starts the functions that an app has registered before, which the app reports.
         if self.project.kind == Kind::Function {
-            command.stdout(Stdio::piped());
+            // On Windows, Python would write to a pipe in a legacy code page.
+            command.stdout(Stdio::piped()).stderr(Stdio::piped()).env("PYTHONIOENCODING", "utf-8");
         }
         let worker = self.supervisor.spawn(&mut command)?;
-        if let Some(output) = self.supervisor.child(worker).stdout.take() {
+        let child = self.supervisor.child(worker);
+        if let Some((output, errors)) = child.stdout.take().zip(child.stderr.take()) {
             let (report, is_ready) = watch::channel(false);
-            tokio::spawn(copy_output(output, report));
-            self.wait_for(worker, |_| is_ready.borrow().then_some(())).await?;
+            tokio::spawn(copy_output(output, report.clone()));
+            tokio::spawn(copy_output(errors, report));
+            self.wait_for(Some(worker), |_| is_ready.borrow().then_some(())).await?;
         }
         let mut command = toolchain.command(Program::Starter, &self.supervisor)?;
         let starter = self.supervisor.spawn(&mut command)?;
-        let status = self.wait_for(worker, |supervisor| supervisor.status(starter)).await?;
+        let status = self.wait_for(Some(worker), |supervisor| supervisor.status(starter)).await?;
         if status.success() { Ok(()) } else { Err(Error::Step("the starter has failed")) }
     }
 
     /// Fails if the worker or our own server ends meanwhile.
     async fn wait_for<T>(
         &mut self,
-        worker: ChildId,
+        worker: Option<ChildId>,
         look: impl Fn(&mut Supervisor) -> Option<T>,
     ) -> Result<T> {
         loop {
@@ -152,7 +154,7 @@ impl Runner<'_> {
             if let Some(server) = &self.server {
                 server.check_running(&mut self.supervisor)?;
             }
-            if self.supervisor.status(worker).is_some() {
+            if worker.and_then(|worker| self.supervisor.status(worker)).is_some() {
                 return Err(Error::WorkerEnded);
             }
             sleep(POLL_INTERVAL).await;
@@ -161,7 +163,8 @@ impl Runner<'_> {
 
     async fn run_alone(&mut self, program: Program) -> Result<ExitCode> {
         let mut command = self.prepare_with_server().await?.command(program, &self.supervisor)?;
-        self.supervisor.run(&mut command).await.map(exit_code)
+        let child = self.supervisor.spawn(&mut command)?;
+        self.wait_for(None, |supervisor| supervisor.status(child)).await.map(exit_code)
     }
 
     async fn test(&mut self) -> Result<ExitCode> {
@@ -218,12 +221,7 @@ impl Runner<'_> {
     }
 
     fn point_to_stopped(&self, server: &OwnServer) {
-        let script = self.project.script.to_string_lossy();
-        let typed = match script.strip_suffix("/run") {
-            Some(folder) => quoted(folder).map(|folder| folder + "/run"),
-            None => quoted(&script),
-        };
-        let script = typed.unwrap_or_else(|| printable(&script));
+        let script = invocation(&self.project.script.to_string_lossy());
         self.supervisor.say(&format!(
             "The server has stopped, and has kept its data. To see it in the web UI, run: {script} server"
         ));
@@ -234,7 +232,7 @@ impl Runner<'_> {
 }
 
 /// Prints what an app prints, and reports when it is ready.
-async fn copy_output(output: ChildStdout, is_ready: watch::Sender<bool>) {
+async fn copy_output(output: impl AsyncRead + Unpin, is_ready: watch::Sender<bool>) {
     let mut lines = BufReader::new(output).split(b'\n');
     while let Ok(Some(line)) = lines.next_segment().await {
         let line = String::from_utf8_lossy(&line);
@@ -246,7 +244,6 @@ async fn copy_output(output: ChildStdout, is_ready: watch::Sender<bool>) {
     }
 }
 
-/// A program that was killed has no code of its own.
 fn exit_code(status: ExitStatus) -> ExitCode {
-    status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX).into()
+    platform::processes::exit_code(status).into()
 }

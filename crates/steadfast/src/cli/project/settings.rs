@@ -36,7 +36,7 @@ impl Endpoint {
         split(self.text()).filter(|_| has_form).ok_or_else(|| Error::Address {
             variable: self.variable,
             form: self.default,
-            value: self.text().to_owned(),
+            value: variable(self.variable).unwrap_or_default(),
         })
     }
 
@@ -105,7 +105,7 @@ impl Settings {
             Kind::Job | Kind::Bullmq => "job-queues/greetings",
             Kind::Function => "functions",
         };
-        format!("/namespaces/{}/{page}", self.namespace)
+        format!("/namespaces/{}/{page}", ui::segment(&self.namespace))
     }
 
     /// With access control, the server and an app sign their messages, which an API key cannot do.
@@ -117,16 +117,24 @@ impl Settings {
         Ok(())
     }
 
+    fn warn_of_other_namespaces(&self) {
+        let namespace = &self.namespace;
+        let of_jobs =
+            matches!(self.kind, Kind::Job | Kind::Bullmq).then_some("STEADFAST_JOBS_NAMESPACE");
+        for name in ["STEADFAST_NAMESPACE"].into_iter().chain(of_jobs) {
+            if let Some(other) = variable(name).filter(|other| other != namespace) {
+                remark(&format!(
+                    "warning: this project uses the namespace {namespace}, although {name} is {other}; \
+                     TEMPORAL_NAMESPACE chooses one\n"
+                ));
+            }
+        }
+    }
+
     /// Passes the settings on under Temporal's names, which the project's code reads first.
     pub(super) fn export(&self, supervisor: &mut Supervisor) {
-        let namespace = &self.namespace;
-        if let Some(other) = variable("STEADFAST_NAMESPACE").filter(|other| other != namespace) {
-            remark(&format!(
-                "warning: this project uses the namespace {namespace}, although STEADFAST_NAMESPACE is {other}; \
-                 TEMPORAL_NAMESPACE chooses one\n"
-            ));
-        }
-        supervisor.set("TEMPORAL_NAMESPACE", namespace);
+        self.warn_of_other_namespaces();
+        supervisor.set("TEMPORAL_NAMESPACE", &self.namespace);
         for (name, endpoint) in [("TEMPORAL_ADDRESS", &self.grpc), ("STEADFAST_URL", &self.http)] {
             if let Some(chosen) = &endpoint.chosen {
                 supervisor.set(name, chosen);

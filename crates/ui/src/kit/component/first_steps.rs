@@ -69,7 +69,7 @@ impl FirstSteps {
             p {
                 "For Python, add " code { "--language python" } "."
                 @if self.needs_key {
-                    " Put an API key in " code { "TEMPORAL_API_KEY" }
+                    " Put an API key in " code { "STEADFAST_API_KEY" } " or " code { "TEMPORAL_API_KEY" }
                     @if template == Template::Function { ", and a signing key in " code { "INNGEST_SIGNING_KEY" } } "."
                 }
             }
