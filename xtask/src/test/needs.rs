@@ -107,6 +107,11 @@ pub(super) const ARM64: Need = need(
     "command -v qemu-aarch64 && command -v aarch64-linux-gnu-gcc",
     system("qemu-user gcc-aarch64-linux-gnu libc6-dev-arm64-cross", "qemu"),
 );
+pub(super) const QEMU: Need = need(
+    "qemu",
+    "hash qemu-system-x86_64 debootstrap mke2fs strip",
+    system("qemu-system-x86 debootstrap debian-archive-keyring e2fsprogs binutils", "qemu"),
+);
 pub(super) const WINE: Need = need(
     "wine",
     "command -v wine && command -v x86_64-w64-mingw32-gcc",

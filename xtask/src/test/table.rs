@@ -182,6 +182,8 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/prepare wheels && tests/run pytest tests/packages -v --durations 3 -m nightly"),
     suite("memory-limit", Nightly, Exclusive, &[LINUX],
         "tests/run pytest tests/operations -m nightly"),
+    suite("guest", Nightly, Exclusive, &[LINUX, QEMU, DPKG, SYSTEMD],
+        "tests/run pytest tests/guest -m nightly"),
     suite("windows", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, WINE, MICROMAMBA],
         "tests/platforms/build-for windows && tests/run pytest tests/platforms"),
     suite("arm64", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, ARM64, TEMPORAL, OPENSSL],
