@@ -205,9 +205,10 @@ jobs:
           python -m pip install --no-index packages/*.whl
           echo '{}' >package.json
           npm install --offline --save-optional ./packages/*.tgz
-          for program in archive/*/steadfast.exe steadfast-server node_modules/.bin/steadfast; do
+          for program in archive/*/steadfast.exe steadfast-server; do
             test "$("$program" --version)" = "steadfast $VERSION"
           done
+          test "$(npx --offline steadfast-server --version)" = "steadfast $VERSION"
       - name: Run a workflow, a job and a function, and their tests
         shell: pwsh
         run: |
