@@ -16,10 +16,6 @@ def init(terminal, language, kind):
     if kind == "steps":
         # Under Wine, npm copies this package before the project has compiled it.
         shutil.copytree(ROOT / "clients/workflows/dist", terminal.folder / "vendor/steadfast-workflows/dist")
-    if language == "typescript":
-        terminal.run(*RUN, "install")
-        # The cmd of Wine 8 cannot run the scripts that npm writes into .bin.
-        (terminal.folder / "node_modules/.bin/tsc.cmd").write_text("@node node_modules/typescript/bin/tsc %*\r\n")
 
 
 @pytest.mark.parametrize(("language", "kind"), [("python", "workflow"), ("typescript", "workflow"), ("typescript", "steps")])

@@ -63,10 +63,11 @@ fn shortened(command: Command) -> Command {
     // `workflow start` only has the name of a server's command.
     let has_settings = command.get_arguments().any(|flag| flag.get_id() == "db_filename");
     let is_namesake = name == "start" && !has_settings;
+    let is_hidden = command.is_hide_set() || RARE_COMMANDS.contains(&name.as_str());
     let about = first_sentence(command.get_about());
     command
         .about(about)
-        .hide(RARE_COMMANDS.contains(&name.as_str()))
+        .hide(is_hidden)
         .disable_help_subcommand(true)
         .disable_help_flag(true)
         .disable_version_flag(true)

@@ -118,7 +118,8 @@ async fn build_typescript(supervisor: &mut Supervisor) -> Result {
         let mut node = supervisor.command("node");
         supervisor.step(node.arg(script), "the code in vendor does not compile").await?;
     }
-    supervisor.step(&mut supervisor.command("node_modules/.bin/tsc"), NOT_COMPILED).await
+    let mut tsc = line(supervisor, "node", "node_modules/typescript/bin/tsc");
+    supervisor.step(&mut tsc, NOT_COMPILED).await
 }
 
 fn node_test(supervisor: &Supervisor) -> Result<Command> {
