@@ -149,6 +149,12 @@ pub(super) const CROSS_TOOLCHAIN: Need = need(
         "rust=1.93.1 rust-src=1.93.1 rust-std-aarch64-apple-darwin=1.93.1 rust-std-aarch64-unknown-linux-gnu=1.93.1",
     ),
 );
+/// Python 3.12 crashes under Wine 8.
+pub(super) const WINDOWS_RUNTIMES: Need = need(
+    "windows-runtimes",
+    "test -f target/programs/windows-runtimes/node.exe",
+    Source::Conda("--platform win-64 python=3.11 nodejs=22"),
+);
 pub(super) const MICROMAMBA: Need = need(
     "micromamba",
     "command -v micromamba",

@@ -184,8 +184,11 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run pytest tests/operations -m nightly"),
     suite("guest", Nightly, Exclusive, &[LINUX, QEMU, DPKG, SYSTEMD],
         "tests/run pytest tests/guest -m nightly"),
-    suite("windows", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, WINE, MICROMAMBA],
-        "tests/platforms/build-for windows && tests/run pytest tests/platforms"),
+    // It builds the last commit, in a clone with the defaults of Git for Windows.
+    suite("windows", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, WINE, WINDOWS_RUNTIMES, GIT],
+        "rm -rf target/clone && git clone --quiet -c core.autocrlf=true -c core.symlinks=false . target/clone \
+         && tests/platforms/build-for windows --manifest-path target/clone/Cargo.toml \
+         && tests/run pytest tests/platforms -m nightly"),
     suite("arm64", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, ARM64, TEMPORAL, OPENSSL],
         "tests/platforms/build-for arm64 && export STEADFAST_BINARY=$PWD/tests/platforms/steadfast-arm64 \
          && tests/run --server pytest tests/wire -n 3 --dist worksteal"),
