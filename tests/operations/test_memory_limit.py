@@ -11,7 +11,10 @@ import grpc
 import pytest
 from client import PATIENCE
 from own_server import Server
-from temporalio.api.workflowservice.v1 import StartWorkflowExecutionRequest, WorkflowServiceStub
+from temporalio.api.workflowservice.v1 import (
+    StartWorkflowExecutionRequest,
+    WorkflowServiceStub,
+)
 
 pytestmark = [pytest.mark.asyncio, pytest.mark.nightly]
 

@@ -6,7 +6,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use platform::signals::Signal;
+use platform::signals::{Signal, ignores_hangups};
 use tokio::sync::oneshot;
 
 use crate::output::Output;
@@ -76,6 +76,17 @@ async fn supervise(
             LATE
         }
     }
+}
+
+/// Watches for the end of the terminal. Under `nohup` it never returns, and child processes go on ignoring the signal, too.
+pub(crate) fn hangup() -> std::io::Result<impl Future<Output = Option<()>>> {
+    let signal = (!ignores_hangups()).then(Signal::hangup).transpose()?;
+    Ok(async {
+        match signal {
+            Some(mut signal) => signal.recv().await,
+            None => std::future::pending().await,
+        }
+    })
 }
 
 pub(crate) struct StopSignals {

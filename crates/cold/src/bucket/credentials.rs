@@ -115,7 +115,7 @@ fn keys(variables: Variables<'_>) -> Result<AwsCredential, KeyError> {
 }
 
 fn read(path: &Path, profile: &str) -> Result<AwsCredential, CredentialsError> {
-    let text = std::fs::read_to_string(path)
+    let text = base::text_file::read(path)
         .map_err(|cause| CredentialsError::Unreadable { file: path.into(), cause })?;
     keys(&|name| setting(&text, profile, name)).map_err(|cause| CredentialsError::File {
         file: path.into(),

@@ -4,7 +4,6 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::ExitCode;
 
 use console::strip_ansi_codes;
-use platform::signals::{Signal, ignores_hangups};
 use replay::{
     Files, Finding, Options, Outcome, Program, Progress, Report, Selection, Server, Source,
 };
@@ -66,12 +65,11 @@ async fn check(asked: &ReplayCommand) -> Result<Report> {
         _ => bar.begin("Starting the worker", Total::Unmeasured),
     };
     let mut signals = StopSignals::watch().map_err(CommandError::Interrupts)?;
-    let outlives_terminal = ignores_hangups();
-    let mut hangup = Signal::hangup().map_err(CommandError::Interrupts)?;
+    let hangup = crate::stop::hangup().map_err(CommandError::Interrupts)?;
     let interrupt = async {
         tokio::select! {
             () = signals.next() => {}
-            _ = hangup.recv(), if !outlives_terminal => {}
+            _ = hangup => {}
         }
     };
     Ok(replay::check(&source, &options, &show, Box::pin(interrupt)).await)

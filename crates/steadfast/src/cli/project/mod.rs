@@ -12,7 +12,7 @@ use std::path::Path;
 use std::process::{ExitCode, ExitStatus, Stdio};
 use std::time::Duration;
 
-use platform::signals::{Signal, ignores_hangups};
+use platform::signals::Signal;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -51,12 +51,11 @@ pub(super) async fn run(project: &ProjectCommand) -> ExitCode {
 
 /// Waits for a signal, and returns the exit code that a shell has for it.
 async fn interrupted() -> std::io::Result<ExitCode> {
-    let outlives_terminal = ignores_hangups();
-    let mut hangup = Signal::hangup()?;
+    let hangup = crate::stop::hangup()?;
     let mut interrupt = Signal::interrupt()?;
     let mut terminate = Signal::terminate()?;
     Ok(ExitCode::from(tokio::select! {
-        _ = hangup.recv(), if !outlives_terminal => 129,
+        _ = hangup => 129,
         _ = interrupt.recv() => 130,
         _ = terminate.recv() => 143,
     }))

@@ -125,7 +125,7 @@ impl Settings {
             if let Some(other) = variable(name).filter(|other| other != namespace) {
                 remark(&format!(
                     "warning: this project uses the namespace {namespace}, although {name} is {other}; \
-                     TEMPORAL_NAMESPACE chooses one\n"
+                     give TEMPORAL_NAMESPACE and {name} the same value\n"
                 ));
             }
         }
