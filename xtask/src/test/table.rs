@@ -189,9 +189,12 @@ pub(super) const SUITES: &[Suite] = &[
         "rm -rf target/clone && git clone --quiet -c core.autocrlf=true -c core.symlinks=false . target/clone \
          && tests/platforms/build-for windows --manifest-path target/clone/Cargo.toml \
          && tests/run pytest tests/platforms -m nightly"),
+    // Of the cases left out, three would count the emulator's memory, and two need more speed than it has.
     suite("arm64", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, ARM64, TEMPORAL, OPENSSL],
         "tests/platforms/build-for arm64 && export STEADFAST_BINARY=$PWD/tests/platforms/steadfast-arm64 \
-         && tests/run --server pytest tests/wire -n 3 --dist worksteal"),
+         && tests/run --server pytest tests/wire -n 3 --dist worksteal -k 'not (test_requests_that_never_end \
+         or test_answers_that_the_client_does_not_read or test_answers_of_nexus_endpoints_that_never_end \
+         or test_calls_that_are_cancelled_at_once or test_requests_and_buffers_follow_the_limit_of_payloads)'"),
     // These look for new faults, from seeds that no run has had. Their logs name the seeds.
     suite("new-seeds/machines", Nightly, Exclusive, &[],
         "export STEADFAST_FUZZ_FROM=$(date +%s) && echo STEADFAST_FUZZ_FROM=$STEADFAST_FUZZ_FROM \
