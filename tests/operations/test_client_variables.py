@@ -62,7 +62,7 @@ def test_an_empty_variable_means_the_default(shell, secured):
 
 def test_an_empty_namespace_of_temporal_is_refused(shell):
     error = shell.error(*ADD, STEADFAST_NAMESPACE="", TEMPORAL_NAMESPACE="")
-    assert "namespace" in error.lower() and "default" not in error
+    assert "TEMPORAL_NAMESPACE is empty" in error
 
 
 def test_health_says_that_it_does_not_follow_the_url(shell, secured):

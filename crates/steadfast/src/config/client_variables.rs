@@ -92,7 +92,20 @@ pub(super) fn conflicts(matches: &ArgMatches) -> Vec<String> {
         let is_implicit = given.value_source(flag) != Some(ValueSource::CommandLine);
         is_implicit.then(|| format!("this command uses the {flag} {used}, although {name} is {other}; --{flag} chooses one"))
     };
-    others.into_iter().filter_map(conflict).chain(unused_url(given)).collect()
+    others
+        .into_iter()
+        .filter_map(conflict)
+        .chain(unused_url(given))
+        .chain(empty_namespace(given))
+        .collect()
+}
+
+/// The server's refusal does not name the variable.
+fn empty_namespace(given: &ArgMatches) -> Option<String> {
+    let used: &String = given.try_get_one("namespace").ok()??;
+    let is_from_variable = given.value_source("namespace") == Some(ValueSource::EnvVariable);
+    (is_from_variable && used.trim().is_empty())
+        .then(|| "TEMPORAL_NAMESPACE is empty; give it a name, or unset it".to_owned())
 }
 
 /// With only `STEADFAST_URL`, a command would call this machine, and the workers another one.
