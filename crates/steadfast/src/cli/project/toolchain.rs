@@ -118,7 +118,12 @@ async fn build_typescript(supervisor: &mut Supervisor) -> Result {
         let mut node = supervisor.command("node");
         supervisor.step(node.arg(script), "the code in vendor does not compile").await?;
     }
-    let mut tsc = line(supervisor, "node", "node_modules/typescript/bin/tsc");
+    // On Windows, npm's shim would need cmd. But only the shim finds a package that is installed elsewhere.
+    let compiler = "node_modules/typescript/bin/tsc";
+    let mut tsc = match Path::new(compiler).exists() {
+        true => line(supervisor, "node", compiler),
+        false => supervisor.command("node_modules/.bin/tsc"),
+    };
     supervisor.step(&mut tsc, NOT_COMPILED).await
 }
 
