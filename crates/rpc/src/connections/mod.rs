@@ -233,6 +233,12 @@ impl Connections {
         held < held_max().saturating_sub(self.moving_bytes.load(Ordering::Relaxed) + unanswered)
     }
 
+    /// With little memory, what waiting requests have already sent must not use it up before their connections count as stalled.
+    fn has_too_many_waiting(&self) -> bool {
+        let is_limited = held_max() < HELD_MAX as u64;
+        is_limited && self.waiting_bytes.load(Ordering::Relaxed) >= held_max() / 2
+    }
+
     fn counter(&self, stage: Stage) -> &AtomicU64 {
         match stage {
             Stage::Waiting => &self.waiting_bytes,
@@ -358,6 +364,9 @@ impl Connection {
         };
         if let Some(held) = self.try_hold(room, bytes, priority) {
             return Ok(held);
+        }
+        if priority == Priority::New && self.server.has_too_many_waiting() {
+            return Err(NoRoom);
         }
         let _waiting = room.waiting.try_acquire().map_err(|_| NoRoom)?;
         // The client continues to send until its window is full.
