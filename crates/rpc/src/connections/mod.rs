@@ -284,7 +284,7 @@ impl Connections {
         if now >= self.next_warning_at.load(Ordering::Relaxed) {
             self.next_warning_at.store(now + INTERVAL_MS, Ordering::Relaxed);
             tracing::warn!(
-                "the memory for requests and answers is full, so the server closes connections whose messages wait"
+                "the memory for requests and answers is full, so the server refuses large requests or closes their connections"
             );
         }
     }
@@ -352,7 +352,7 @@ impl Connection {
     /// Waits for room for a request of this size.
     ///
     /// # Errors
-    /// There is no room for some time, or too many requests of this connection and priority wait already.
+    /// There is no room for some time, or too many requests wait already.
     pub async fn reserve(
         self: &Arc<Self>,
         bytes: usize,
@@ -366,6 +366,7 @@ impl Connection {
             return Ok(held);
         }
         if priority == Priority::New && self.server.has_too_many_waiting() {
+            self.server.warn_of_overload(self.server.now());
             return Err(NoRoom);
         }
         let _waiting = room.waiting.try_acquire().map_err(|_| NoRoom)?;
