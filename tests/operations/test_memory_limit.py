@@ -19,7 +19,7 @@ from temporalio.api.workflowservice.v1 import (
 pytestmark = [pytest.mark.asyncio, pytest.mark.nightly]
 
 # The rest of the 256 MiB is for the program's code and the kernel's buffers.
-ANONYMOUS_MAX_MIB = 220
+ANONYMOUS_MAX_MIB = 200
 
 
 @pytest.fixture
