@@ -7,15 +7,20 @@ import signal
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, redirect_stdout
+from functools import partial
 from pathlib import Path
 
-from members import Cluster
-from own_server import Reference, Server, free_port, is_ready
+from cassandra_control import control_port
+from cassandra_ring import Ring, fresh_keyspace
+from members import Cluster, Node
+from own_server import Reference, Server, binary, free_port, is_ready
 from postgres import Postgres
-from process import Process
+from process import Process, kill_all
 
 BALANCER = Path(__file__).resolve().parents[1] / "cluster/balancer"
+CASSANDRA = "STEADFAST_TEST_CASSANDRA"
 TIME_SKIPPING = "frontend.WorkflowTimeSkippingEnabled=true"
 # By default, a server retires a connection after five minutes, and its polls end empty. An SDK polls again, but a wire test does not.
 SETTINGS = [f"--dynamic-config-value={setting}" for setting in (TIME_SKIPPING, "frontend.keepAliveMaxConnectionAge=0")]
@@ -36,7 +41,53 @@ def addresses(port, http_port, ui_port):
 
 
 @contextmanager
-def one_server(folder):
+def cassandra() -> Iterator[dict[str, str]]:
+    relays, full_jit = (os.environ.get(f"{CASSANDRA}_{name}") == "1" for name in ("RELAYS", "FULL_JIT"))
+    heap = os.environ.get(f"{CASSANDRA}_HEAP", "512m")
+    with Ring(relays=relays, full_jit=full_jit, heap=heap) as ring, control_port(ring) as control:
+        try:
+            yield {CASSANDRA: ring.addresses(), f"{CASSANDRA}_CONTROL": control}
+        finally:
+            for replica in ring.replicas.values():
+                print(f"Cassandra at {replica.host}", replica.log(), sep="\n")
+        for replica in ring.replicas.values():
+            replica.check()
+
+
+@contextmanager
+def nodes_on_cassandra(replicas: str, folder: Path, count: int, options: dict[str, str | bool]) -> Iterator[list[Node]]:
+    url = f"cassandra://{replicas}/{fresh_keyspace()}"
+    done = subprocess.run([binary(), "migrate", "--store", url], check=False, capture_output=True, text=True)
+    if done.returncode != 0:
+        raise OSError(f"`steadfast migrate --store {url}` has failed: {done.stderr.strip()}")
+    nodes: list[Node] = []
+    try:
+        for index in range(count):
+            nodes.append(Node(url, folder / f"node-{index}.log", options))
+        for node in nodes:
+            node.wait_until(partial(is_ready, node.http_address))
+        yield nodes
+    finally:
+        kill_all(nodes)
+
+
+@contextmanager
+def nodes_on_postgres(folder: Path, count: int, options: dict[str, str | bool]) -> Iterator[list[Node]]:
+    with ExitStack() as stack:
+        postgres = Postgres()
+        stack.callback(postgres.stop)
+        cluster = Cluster(postgres, folder)
+        stack.callback(cluster.end)
+        yield cluster.start(count, options)
+
+
+@contextmanager
+def one_server(folder: Path, replicas: str | None) -> Iterator[dict[str, str]]:
+    if replicas:
+        with nodes_on_cassandra(replicas, folder, 1, dict.fromkeys(SETTINGS, True)) as [node]:
+            yield addresses(node.port, port_of(node.http_address), port_of(node.ui_address))
+            assert node.child.poll() is None, "the server has ended"
+        return
     ui_port = free_port()
     flags = ["--db-filename", folder / "steadfast.db", "--ui-port", str(ui_port), *SETTINGS]
     with Server(*flags) as server:
@@ -45,15 +96,12 @@ def one_server(folder):
 
 
 @contextmanager
-def three_nodes(folder):
+def three_nodes(folder: Path, replicas: str | None) -> Iterator[dict[str, str]]:
     port, http_port, ui_port = (free_port() for _ in range(3))
     variables = addresses(port, http_port, ui_port)
     with ExitStack() as stack:
-        postgres = Postgres()
-        stack.callback(postgres.stop)
-        cluster = Cluster(postgres, folder)
-        stack.callback(cluster.end)
-        nodes = cluster.start(3, {"--ui-url": variables["STEADFAST_UI"], **dict.fromkeys(SETTINGS, True)})
+        start = partial(nodes_on_cassandra, replicas) if replicas else nodes_on_postgres
+        nodes = stack.enter_context(start(folder, 3, {"--ui-url": variables["STEADFAST_UI"], **dict.fromkeys(SETTINGS, True)}))
         routes = [
             route("grpc", port, [node.address for node in nodes]),
             route("http", http_port, [node.http_address for node in nodes]),
@@ -65,8 +113,12 @@ def three_nodes(folder):
         assert all(node.child.poll() is None for node in nodes), "a node has ended"
 
 
+def port_of(address: str) -> str:
+    return address.rsplit(":", 1)[1]
+
+
 def route(protocol, port, targets):
-    ports = ",".join(address.rsplit(":", 1)[1] for address in targets)
+    ports = ",".join(map(port_of, targets))
     return f"{protocol}:{port}={ports}"
 
 
@@ -81,14 +133,15 @@ def reference(replaces_ours):
 
 
 def run(asked, folder):
-    servers = [asked.ours(folder)] if asked.ours else []
-    if asked.reference:
-        servers.append(reference(replaces_ours=not asked.ours))
     variables = dict(os.environ)
     # A server prints its log when it ends.
     with (folder / "log").open("w") as log, redirect_stdout(log), ExitStack() as stack:
-        for server in servers:
-            variables |= stack.enter_context(server)
+        if asked.cassandra and not variables.get(CASSANDRA):
+            variables |= stack.enter_context(cassandra())
+        if asked.ours:
+            variables |= stack.enter_context(asked.ours(folder, variables[CASSANDRA] if asked.cassandra else None))
+        if asked.reference:
+            variables |= stack.enter_context(reference(replaces_ours=not asked.ours))
         command = subprocess.Popen(asked.command, env=variables)
         stack.callback(end, command)
         return command.wait()
@@ -109,6 +162,7 @@ def main():
     ours.add_argument("--server", dest="ours", action="store_const", const=one_server)
     ours.add_argument("--three-nodes", dest="ours", action="store_const", const=three_nodes)
     parser.add_argument("--reference", action="store_true")
+    parser.add_argument("--cassandra", action="store_true")
     parser.add_argument("command", nargs=argparse.REMAINDER)
     asked = parser.parse_args()
 
