@@ -11,6 +11,7 @@ mod matches;
 
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 pub use text::search::Needle;
 use uuid::Uuid;
 
@@ -18,7 +19,7 @@ pub use self::combine::{DEPTH_MAX, PARTS_MAX, VALUES_MAX};
 pub use self::matches::{RowValue, compare};
 
 /// What a filter, an order or a group can refer to.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Column {
     /// The workflow id; text.
     WorkflowId,
@@ -61,7 +62,7 @@ pub enum Column {
 }
 
 /// The type of a search attribute.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SearchAttributeType {
     /// Text that is searched by its words. Supports only [`Filter::AnyToken`] and [`Filter::IsNull`].
     Text,
@@ -105,7 +106,7 @@ impl SearchAttributeType {
 }
 
 /// A value to compare with, or the value of a group.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Value {
     /// Missing. Only the store returns it.
     Null,
@@ -121,7 +122,7 @@ pub enum Value {
     Uuid(Uuid),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Comparison {
     Eq,
     Ne,
@@ -132,7 +133,7 @@ pub enum Comparison {
 }
 
 /// Which rows match.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Filter {
     /// All rows.
     True,
@@ -177,7 +178,7 @@ pub enum Filter {
 }
 
 /// One column of an order.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderBy {
     /// The column. It must not have type Text or KeywordList.
     pub column: Column,

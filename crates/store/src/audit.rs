@@ -30,7 +30,7 @@ pub struct AuditEntry {
 }
 
 /// Which entries of the audit log to read. Empty texts match all entries.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditQuery {
     /// `None`: the entries of all namespaces, and those of none.
     pub namespace: Option<Uuid>,
@@ -73,6 +73,13 @@ impl AuditQuery {
             && subject.contains(&self.subject)
     }
 
+    /// Whether an entry matches, whatever its time is.
+    pub(crate) fn shows(&self, entry: &AuditEntry) -> bool {
+        self.namespace.is_none_or(|wanted| wanted == entry.namespace)
+            && self.is_refusal.is_none_or(|wanted| wanted == entry.is_refusal)
+            && self.matches(&entry.principal, &entry.action, &entry.subject)
+    }
+
     /// The times that are left for later pages, if the entry at `time` is the first that a page leaves out.
     pub(crate) fn rest_from(&self, time: i64) -> Range<i64> {
         if self.oldest_first { time..self.times.end } else { self.times.start..time + 1 }
@@ -88,7 +95,7 @@ pub struct AuditPage {
 }
 
 /// The time that an entry gets, if it asks for `wanted` and the entry before it has `last`.
-pub(crate) fn next_time(last: i64, wanted: i64) -> i64 {
+pub fn next_time(last: i64, wanted: i64) -> i64 {
     /// Entries overtake each other by much less. A longer way back means that a wrong clock was corrected, and later
     /// entries must not keep the wrong time.
     const OVERTAKEN_MAX: i64 = 3600 * 1_000_000_000;

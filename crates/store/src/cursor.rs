@@ -1,6 +1,7 @@
 //! Page cursors: the sort key of a page's last row, so that the next page begins after it, whatever was written in
 //! between. (An offset would skip and repeat rows.)
 
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::error::StoreError;
@@ -9,17 +10,17 @@ use filter::{Kind, Order, Value};
 const VERSION: u8 = 2;
 
 /// Where a page ended.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Cursor {
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Cursor {
     /// One value per column of the order.
-    pub(crate) values: Vec<Value>,
+    pub values: Vec<Value>,
     /// The run, which breaks ties.
-    pub(crate) run_id: Uuid,
+    pub run_id: Uuid,
 }
 
 impl Cursor {
     /// The cursor for clients. It is only valid with the same order.
-    pub(crate) fn encode(&self, order: &Order) -> Vec<u8> {
+    pub fn encode(&self, order: &Order) -> Vec<u8> {
         let mut out = vec![VERSION];
         out.extend_from_slice(&fingerprint(order));
         out.extend_from_slice(self.run_id.as_bytes());
@@ -40,7 +41,7 @@ impl Cursor {
     }
 
     /// Reads a cursor for this order. Any other text from a client is refused.
-    pub(crate) fn decode(bytes: &[u8], order: &Order) -> Result<Self, StoreError> {
+    pub fn decode(bytes: &[u8], order: &Order) -> Result<Self, StoreError> {
         parse(bytes, order).ok_or(StoreError::InvalidCursor)
     }
 }

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use filter::{Column, Comparison, Filter, OrderBy, Value};
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::model::{ExecutionKey, Row, Wake, WakeCursor};
@@ -33,7 +34,7 @@ pub struct ExpiredQuery {
 }
 
 /// What the index says of a closed run.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expired {
     pub key: ExecutionKey,
     pub close_time: i64,
@@ -136,7 +137,7 @@ impl ExpiredQuery {
 }
 
 /// Which wake times to read, as for [`Store::wakes_of`].
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeadlineQuery {
     pub slots: Vec<Range<u16>>,
     pub before: i64,
@@ -147,7 +148,7 @@ pub struct DeadlineQuery {
     pub examined_max: usize,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct DeadlinePage {
     /// It may be empty although there is more.
     pub wakes: Vec<Wake>,

@@ -21,10 +21,10 @@ const GROUP_BYTES_MAX: usize = 2 << 20;
 const DELETION_BYTES: usize = 4 << 10;
 
 /// Where an answer goes. The caller may have disconnected.
-pub(crate) type Reply<T> = oneshot::Sender<Result<T, StoreError>>;
+pub type Reply<T> = oneshot::Sender<Result<T, StoreError>>;
 
 /// A reply, and the future that gets its answer. If the reply is dropped, the store is closed.
-pub(crate) fn reply<T: Send + 'static>() -> (Reply<T>, StoreFuture<T>) {
+pub fn reply<T: Send + 'static>() -> (Reply<T>, StoreFuture<T>) {
     let (reply, answer) = oneshot::channel();
     (reply, Box::pin(async move { answer.await.unwrap_or(Err(StoreError::Closed)) }))
 }
@@ -85,16 +85,7 @@ impl Item {
     /// About how many bytes it will write.
     pub(crate) fn bytes(&self) -> usize {
         match self {
-            Self::Commit { batch, .. } => batch.writes.iter().fold(0, |sum, write| {
-                let deletion = if write.delete { DELETION_BYTES } else { 0 };
-                let record = write.record.as_ref().map_or(0, |record| record.bytes.len());
-                let snapshot = write.snapshot.as_ref().map_or(0, |snapshot| snapshot.bytes.len());
-                let rows = write
-                    .owned_rows
-                    .iter()
-                    .map(|(key, value)| key.len() + value.as_ref().map_or(0, Bytes::len));
-                sum + deletion + record + snapshot + rows.sum::<usize>()
-            }),
+            Self::Commit { batch, .. } => batch_bytes(batch),
             Self::MetaPut { writes, .. } | Self::RegistryWrite { writes, .. } => {
                 writes.iter().filter_map(|(_, value)| value.as_ref()).map(Bytes::len).sum()
             }
@@ -144,8 +135,22 @@ impl Item {
     }
 }
 
-/// Whether a transaction with this many items and [bytes](Item::bytes) can take another item.
-pub(crate) fn has_room(count: usize, bytes: usize) -> bool {
+/// About how many bytes a batch will write.
+pub fn batch_bytes(batch: &Batch) -> usize {
+    batch.writes.iter().fold(0, |sum, write| {
+        let deletion = if write.delete { DELETION_BYTES } else { 0 };
+        let record = write.record.as_ref().map_or(0, |record| record.bytes.len());
+        let snapshot = write.snapshot.as_ref().map_or(0, |snapshot| snapshot.bytes.len());
+        let rows = write
+            .owned_rows
+            .iter()
+            .map(|(key, value)| key.len() + value.as_ref().map_or(0, Bytes::len));
+        sum + deletion + record + snapshot + rows.sum::<usize>()
+    })
+}
+
+/// Whether a transaction with this many items and bytes can take another item.
+pub fn has_room(count: usize, bytes: usize) -> bool {
     count < GROUP_COUNT_MAX && bytes < GROUP_BYTES_MAX
 }
 

@@ -14,10 +14,13 @@
 #![expect(clippy::disallowed_types, reason = "the order of no table reaches the simulation")]
 
 mod audit;
+pub mod backend;
 pub mod continuity;
 mod cursor;
+pub mod distributed;
 mod dump;
 mod error;
+mod evaluation;
 pub mod expiry;
 mod group;
 mod id_search;
@@ -40,6 +43,7 @@ pub use audit::{AuditEntry, AuditPage, AuditQuery, SERIES_SPAN_MAX};
 pub use bytes::Bytes;
 pub use dump::{Dumped, Part, Sink};
 pub use error::StoreError;
+pub use evaluation::is_listed;
 pub use filter::{
     Column, Comparison, Filter, OrderBy, PART_BYTES_MAX, RowValue, SearchAttributeType, VALUES_MAX,
     Value,
@@ -51,7 +55,7 @@ pub use inline_commits::InlineCommits;
 pub use lease::Promise;
 pub use lease::{Lease, Member};
 pub use membership::{Membership, View};
-pub use memory::{MemoryStore, is_listed};
+pub use memory::MemoryStore;
 pub use model::{
     AttributeValue, Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, NewRecord, Page,
     REMOVING_KIND, RecordRange, Row, RowQuery, Snapshot, Stats, Wake, WakeCursor, Write,

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use uuid::Uuid;
 
 use crate::StoreFuture;
+use crate::distributed::Distributed;
 use crate::lease::Member;
 use crate::site::Report;
 
@@ -60,6 +61,12 @@ pub trait Membership: Send + Sync {
     /// When the database may last have lost acknowledged commits, in nanoseconds since the epoch. It needs no query. After a
     /// failover, the node knows this before it commits again.
     fn commits_lost_at(&self) -> Option<i64> {
+        None
+    }
+
+    /// `None` if each node can read all shards.
+    #[doc(hidden)]
+    fn distributed(&self) -> Option<&dyn Distributed> {
         None
     }
 }

@@ -1,6 +1,7 @@
 //! The data that callers give to the store and get from it.
 //!
-//! The redo log of the SQLite store has encoded [`Batch`]es, so the order of their fields is part of its format.
+//! The redo log of the SQLite store has encoded [`Batch`]es, and the Cassandra store encodes rows, queries and answers.
+//! So the order of their fields is part of these formats.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -172,7 +173,7 @@ impl AttributeValue {
 }
 
 /// An execution as it is loaded into memory.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Loaded {
     pub key: ExecutionKey,
     /// Its snapshot, if one was ever written.
@@ -186,7 +187,7 @@ pub struct Loaded {
 }
 
 /// Which records of a run to read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordRange {
     pub from: u64,
     /// The last sequence number (inclusive).
@@ -200,7 +201,7 @@ pub struct RecordRange {
 }
 
 /// Which of the rows that an execution owns to read. Keys are ordered by their bytes. The limits hold for each range.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RowQuery {
     pub ranges: Vec<Range<Bytes>>,
     /// Reads from the end of a range downwards.
@@ -229,7 +230,7 @@ impl RowQuery {
 }
 
 /// A position in the list of wakes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct WakeCursor {
     /// The time of the last wake that was read.
     pub wake_at: i64,
@@ -237,7 +238,7 @@ pub struct WakeCursor {
 }
 
 /// An execution that must be loaded at some time.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Wake {
     pub key: ExecutionKey,
     /// When it must be loaded, in nanoseconds since the epoch.
@@ -274,7 +275,7 @@ pub struct Changes {
 }
 
 /// The result of a self-check.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Check {
     pub executions: u64,
     /// Records in all journals.

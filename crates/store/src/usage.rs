@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
 
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::StoreFuture;
@@ -41,7 +42,7 @@ pub struct Usage {
 }
 
 /// The rows of one namespace with one content.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Share {
     /// Nil for the entries of the audit log that belong to no namespace.
     pub namespace: Uuid,
@@ -54,7 +55,7 @@ pub struct Share {
     pub is_estimate: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Content {
     /// Index rows, attributes, journals and snapshots.
     Runs {

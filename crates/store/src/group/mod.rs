@@ -23,7 +23,7 @@ use uuid::Uuid;
 use self::attributes::entries;
 pub(crate) use self::attributes::{Entry, attribute_number, type_number};
 pub(crate) use self::runs::{Run, Runs};
-pub(crate) use self::shards::Shards;
+pub use self::shards::Shards;
 use crate::error::StoreError;
 use crate::model::{Batch, ExecutionKey, NewRecord, Row, Snapshot, Write};
 

@@ -10,7 +10,7 @@ use crate::model::{Batch, ExecutionKey, Write};
 
 /// The shards that this store writes. A clone shares them until one changes, which ordinary commits never cause.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Shards {
+pub struct Shards {
     all: Arc<HashMap<u32, Shard>>,
     /// The shards for which the present transaction opens an epoch, with their previous state.
     opened: Vec<(u32, Shard)>,
@@ -36,7 +36,7 @@ impl Shards {
         Self { all: Arc::new(epochs.into_iter().map(shard).collect()), opened: Vec::new() }
     }
 
-    pub(crate) fn has(&self, number: u32) -> bool {
+    pub fn has(&self, number: u32) -> bool {
         self.all.contains_key(&number)
     }
 
@@ -46,17 +46,17 @@ impl Shards {
     }
 
     /// Adds a shard that this node has taken, with its last epoch.
-    pub(crate) fn add(&mut self, number: u32, epoch: u64) {
+    pub fn add(&mut self, number: u32, epoch: u64) {
         Arc::make_mut(&mut self.all).insert(number, Shard { epoch, ..Shard::default() });
     }
 
     /// Removes a shard that this node gives away. Its batches are refused from now on.
-    pub(crate) fn remove(&mut self, number: u32) {
+    pub fn remove(&mut self, number: u32) {
         Arc::make_mut(&mut self.all).remove(&number);
     }
 
     /// Opens a new epoch and returns its number. It is final after [`end_transaction`](Self::end_transaction).
-    pub(crate) fn open_epoch(&mut self, number: u32, last: Option<u64>) -> Result<u64, StoreError> {
+    pub fn open_epoch(&mut self, number: u32, last: Option<u64>) -> Result<u64, StoreError> {
         let shard = Arc::make_mut(&mut self.all).entry(number).or_default();
         if let Some(epoch) = last.filter(|last| *last != shard.epoch) {
             return Err(StoreError::Fenced { shard: number, epoch, current: shard.epoch });
@@ -67,14 +67,14 @@ impl Shards {
     }
 
     /// If the transaction is not durable, no caller learns about the epochs that it has opened, so they are taken back.
-    pub(crate) fn end_transaction(&mut self, is_durable: bool) {
+    pub fn end_transaction(&mut self, is_durable: bool) {
         for (number, before) in self.opened.drain(..).rev().filter(|_| !is_durable) {
             Arc::make_mut(&mut self.all).insert(number, before);
         }
     }
 
     /// Refuses a batch of another epoch, and one that contradicts what is stored.
-    pub(crate) fn admit<'a>(
+    pub fn admit<'a>(
         &mut self,
         batch: &'a Batch,
         stored: impl Fn(Uuid) -> Stored<'a>,
@@ -115,7 +115,7 @@ impl Shards {
 
     /// Called when a batch was not written. Later batches must not be written either: after a conflict, those with the
     /// same runs; after a failure, all of the shard.
-    pub(crate) fn fail(&mut self, batch: &Batch, error: &StoreError) {
+    pub fn fail(&mut self, batch: &Batch, error: &StoreError) {
         let shard = Arc::make_mut(&mut self.all)
             .get_mut(&batch.shard)
             .filter(|shard| shard.epoch == batch.epoch);

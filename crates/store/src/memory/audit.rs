@@ -46,10 +46,7 @@ impl AuditLog {
                 page.rest = Some(query.rest_from(*time));
                 break;
             }
-            if query.namespace.is_none_or(|wanted| wanted == entry.namespace)
-                && query.is_refusal.is_none_or(|wanted| wanted == entry.is_refusal)
-                && query.matches(&entry.principal, &entry.action, &entry.subject)
-            {
+            if query.shows(entry) {
                 page.entries.push(entry.clone());
             }
         }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use super::list::Attributes;
 use super::{Execution, Tables};
 use crate::error::StoreError;
+use crate::evaluation::Attributes;
 use crate::model::{Batch, Check, ExecutionKey, Write};
 
 impl Tables {

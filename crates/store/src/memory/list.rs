@@ -1,47 +1,13 @@
 //! Lists and counts.
 
-use std::borrow::Cow;
-use std::cmp::Ordering;
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use uuid::Uuid;
 
 use super::{Execution, Listing, Tables};
 use crate::cursor::Cursor;
 use crate::error::StoreError;
-use crate::model::{AttributeValue, ExecutionKey, Page, Row};
-use filter::{
-    Column, Filter, Order, OrderBy, RowValue, SearchAttributeType, Value, check_groups, phrase,
-    ties_descend,
-};
-
-/// The search attributes of one row.
-#[derive(Default)]
-pub(super) struct Attributes(BTreeMap<Arc<str>, (SearchAttributeType, RowValue)>);
-
-impl Attributes {
-    pub(super) fn new(attributes: Vec<(Arc<str>, AttributeValue)>) -> Self {
-        let stored = attributes.into_iter().filter_map(|(name, value)| {
-            let attribute_type = value.attribute_type();
-            let value = match value {
-                AttributeValue::Keyword(value) => RowValue::One(Value::Text(value)),
-                AttributeValue::Text(text) => RowValue::Many([phrase(&text)].into()),
-                AttributeValue::Int(value) | AttributeValue::Datetime(value) => {
-                    RowValue::One(Value::Int(value))
-                }
-                AttributeValue::Double(value) if value.is_nan() => return None,
-                // Adding 0 turns -0 into 0.
-                AttributeValue::Double(value) => RowValue::One(Value::Double(value + 0.0)),
-                AttributeValue::Bool(value) => RowValue::One(Value::Bool(value)),
-                AttributeValue::KeywordList(values) if values.is_empty() => return None,
-                AttributeValue::KeywordList(values) => RowValue::Many(values.into_iter().collect()),
-            };
-            Some((name, (attribute_type, value)))
-        });
-        Self(stored.collect())
-    }
-}
+use crate::evaluation::{Counts, Listed};
+use crate::model::Page;
+use filter::{Column, Filter, Order, OrderBy, Value};
 
 impl Tables {
     /// The executions of a namespace that come before `end`, in ascending default order.
@@ -74,16 +40,18 @@ impl Tables {
         // In the default order, the listing ends where the last page did.
         let behind = |cursor: &Cursor| {
             order.is_default
-                || after.as_ref().is_none_or(|after| compare(cursor, after, &order.by).is_gt())
+                || after.as_ref().is_none_or(|after| cursor.compare(after, &order).is_gt())
         };
         let end = after
             .as_ref()
             .filter(|_| order.is_default)
             .and_then(|after| Listing::at(namespace, after));
-        let matching =
-            self.namespace(namespace, end).rev().filter(|execution| matches(execution, filter));
+        let matching = self
+            .namespace(namespace, end)
+            .rev()
+            .filter(|execution| execution.listed().matches(filter));
         let mut found = matching
-            .map(|execution| (sort_key(execution, &order.by), execution))
+            .map(|execution| (execution.listed().cursor(&order), execution))
             .filter(|(cursor, _)| behind(cursor));
         let limit = limit.max(1);
         // One more row than requested shows whether there is a next page.
@@ -91,7 +59,7 @@ impl Tables {
             found.by_ref().take(limit + 1).collect()
         } else {
             let mut found: Vec<_> = found.collect();
-            found.sort_by(|(a, _), (b, _)| compare(a, b, &order.by));
+            found.sort_by(|(a, _), (b, _)| a.compare(b, &order));
             found
         };
         let more = found.len() > limit;
@@ -111,27 +79,12 @@ impl Tables {
         filter.check()?;
         group_by.iter().try_for_each(Column::check_single)?;
         let matching =
-            self.namespace(namespace, None).filter(|execution| matches(execution, filter));
-        let ascending = |a: &[Value], b: &[Value]| {
-            a.iter()
-                .zip(b)
-                .map(|(a, b)| order_values(a, b, false))
-                .find(|o| o.is_ne())
-                .unwrap_or(Ordering::Equal)
-        };
-        let mut counts: Vec<(Vec<Value>, u64)> = Vec::new();
-        if group_by.is_empty() {
-            counts.push((Vec::new(), 0));
-        }
+            self.namespace(namespace, None).filter(|execution| execution.listed().matches(filter));
+        let mut counts = Counts::new(group_by);
         for execution in matching {
-            let group = values(execution, group_by.iter());
-            match counts.binary_search_by(|(other, _)| ascending(other, &group)) {
-                Ok(at) => counts[at].1 += 1,
-                Err(at) => counts.insert(at, (group, 1)),
-            }
-            check_groups(counts.len(), group_by)?;
+            counts.add(execution.listed().values(group_by), 1)?;
         }
-        Ok(counts)
+        Ok(counts.into_groups())
     }
 }
 
@@ -154,99 +107,8 @@ impl Listing {
     }
 }
 
-fn values<'a>(execution: &Execution, columns: impl Iterator<Item = &'a Column>) -> Vec<Value> {
-    let Execution { key, row, attributes, .. } = execution;
-    let one = |column| match value(key, row, attributes, column).map(Cow::into_owned) {
-        Some(RowValue::One(value)) => value,
-        _ => Value::Null,
-    };
-    columns.map(one).collect()
-}
-
-fn sort_key(execution: &Execution, order: &[OrderBy]) -> Cursor {
-    let values = values(execution, order.iter().map(|by| &by.column));
-    Cursor { values, run_id: execution.key.run_id }
-}
-
-/// The order of two rows in a list.
-fn compare(a: &Cursor, b: &Cursor, order: &[OrderBy]) -> Ordering {
-    let columns = order
-        .iter()
-        .zip(a.values.iter().zip(&b.values))
-        .map(|(by, (a, b))| order_values(a, b, by.descending));
-    let tie = a.run_id.cmp(&b.run_id);
-    let tie = if ties_descend(order) { tie.reverse() } else { tie };
-    columns.chain([tie]).find(|o| o.is_ne()).unwrap_or(Ordering::Equal)
-}
-
-/// Compares two values. A missing one comes last, whatever the direction.
-fn order_values(a: &Value, b: &Value, descending: bool) -> Ordering {
-    match (a, b) {
-        (Value::Null, Value::Null) => Ordering::Equal,
-        (Value::Null, _) => Ordering::Greater,
-        (_, Value::Null) => Ordering::Less,
-        // All values of one column have the same type, so they can be compared.
-        _ => {
-            let ascending = filter::compare(a, b).unwrap_or(Ordering::Equal);
-            if descending { ascending.reverse() } else { ascending }
-        }
+impl Execution {
+    fn listed(&self) -> Listed<'_> {
+        Listed { key: &self.key, row: &self.row, attributes: &self.attributes }
     }
-}
-
-/// What an execution has in a column.
-fn value<'a>(
-    key: &ExecutionKey,
-    row: &Row,
-    attributes: &'a Attributes,
-    column: &Column,
-) -> Option<Cow<'a, RowValue>> {
-    let text = |text: &str| Value::Text(text.to_owned());
-    let value = match column {
-        Column::WorkflowId => text(&key.id),
-        Column::IdAfter(skipped) => Value::Text(key.id.chars().skip((*skipped).into()).collect()),
-        Column::RunId => Value::Uuid(key.run_id),
-        Column::WorkflowType => text(&row.workflow_type),
-        Column::Status => Value::Int(row.status.into()),
-        Column::TaskQueue => text(&row.task_queue),
-        Column::StartTime => Value::Int(row.start_time),
-        Column::ExecutionTime => Value::Int(row.execution_time),
-        Column::CloseTime => Value::Int(row.close_time?),
-        Column::HistoryLength => Value::Int(row.history_length),
-        Column::HistorySize => Value::Int(row.history_size),
-        Column::StateTransitionCount => Value::Int(row.state_transition_count),
-        Column::ExecutionDuration => {
-            Value::Int(row.close_time?.saturating_sub(row.execution_time).max(0))
-        }
-        Column::ParentWorkflowId => text(&row.parent.as_ref()?.0),
-        Column::ParentRunId => Value::Uuid(row.parent.as_ref()?.1),
-        Column::RootWorkflowId => text(&row.root.0),
-        Column::RootRunId => Value::Uuid(row.root.1),
-        Column::Division => text(row.division.as_deref()?),
-        Column::Attribute(name, attribute_type) => {
-            let (stored_type, value) = attributes.0.get(name)?;
-            return (stored_type == attribute_type).then_some(Cow::Borrowed(value));
-        }
-    };
-    Some(Cow::Owned(RowValue::One(value)))
-}
-
-/// The executions that a query may see and that match it.
-fn matches(execution: &Execution, filter: &Filter) -> bool {
-    shows(filter, &execution.key, &execution.row, &execution.attributes)
-}
-
-/// Whether a list with this filter would show an execution that no store has.
-#[must_use]
-pub fn is_listed(
-    filter: &Filter,
-    key: &ExecutionKey,
-    row: &Row,
-    attributes: Vec<(Arc<str>, AttributeValue)>,
-) -> bool {
-    shows(filter, key, row, &Attributes::new(attributes))
-}
-
-fn shows(filter: &Filter, key: &ExecutionKey, row: &Row, attributes: &Attributes) -> bool {
-    (row.division.is_none() || filter.names_division())
-        && filter.matches(&|column| value(key, row, attributes, column))
 }

@@ -18,9 +18,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use uuid::Uuid;
 
-pub use self::list::is_listed;
 use crate::audit::{AuditEntry, AuditPage, AuditQuery};
 use crate::error::StoreError;
+use crate::evaluation::Attributes;
 use crate::expiry::{DeadlinePage, DeadlineQuery, ExpiredPage, ExpiredQuery};
 use crate::group::Shards;
 use crate::model::{
@@ -71,7 +71,7 @@ struct Execution {
     key: ExecutionKey,
     /// Without attributes.
     row: Row,
-    attributes: list::Attributes,
+    attributes: Attributes,
     snapshot: Option<Snapshot>,
     /// How many records a cut has removed before the pointer.
     cut: u64,
