@@ -9,6 +9,7 @@ use net::tls::Validity;
 use node::Node;
 use node::cluster::problems::{lag, missing_standbys};
 use proto::steadfast::api::v1::{Replication, Sites};
+use store::distributed::Health;
 use store::{Disk, Stats};
 use telemetry::metrics::{Exposition, Labels, names};
 use tokio::task::{JoinError, spawn_blocking};
@@ -81,6 +82,22 @@ fn expose_cluster(node: &Node, out: &mut Exposition) {
     if let Some(sites) = &cluster.sites {
         expose_sites(sites, out);
     }
+    if let Some(health) = node.store_health() {
+        expose_store_health(&health, out);
+    }
+}
+
+fn expose_store_health(health: &Health, out: &mut Exposition) {
+    let down = health.hosts.iter().filter(|host| !host.is_up);
+    let unsafe_hosts = health.hosts.iter().filter(|host| host.unsafe_setting.is_some());
+    out.count(&names::DATABASE_HOSTS, &Labels::NONE, health.hosts.len() as u64);
+    out.count(&names::DATABASE_HOSTS_DOWN, &Labels::NONE, down.count() as u64);
+    out.count(&names::DATABASE_HOSTS_UNSAFE, &Labels::NONE, unsafe_hosts.count() as u64);
+    out.count(&names::OVERLAY_BYTES, &Labels::NONE, health.overlay_bytes);
+    out.count(&names::CHECKPOINTS, &Labels::NONE, health.checkpoints);
+    out.count(&names::FAILED_CHECKPOINTS, &Labels::NONE, health.failed_checkpoints);
+    out.count(&names::PAGES_READ, &Labels::NONE, health.pages_read);
+    out.count(&names::PAGES_WRITTEN, &Labels::NONE, health.pages_written);
 }
 
 fn expose_sites(sites: &Sites, out: &mut Exposition) {

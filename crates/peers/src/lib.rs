@@ -1,6 +1,6 @@
 //! How a node reaches the other nodes of its cluster (docs/operate/cluster.md).
 //!
-//! This crate knows no request but the two about the nodes themselves. All others are defined beside the code that sends them,
+//! This crate knows no request but the two about the nodes themselves, and the reads between their stores. All others are defined beside the code that sends them,
 //! and `cluster/serve.rs` passes each to the code that answers it.
 //!
 //! - [`request`]: the kinds of requests, and their frame.
@@ -15,6 +15,7 @@ mod keys;
 mod network;
 mod piggyback;
 mod request;
+mod store_reads;
 mod transport;
 
 /// Generated from the schemas in `proto/`.
@@ -126,7 +127,7 @@ impl Changes {
 impl Peers {
     pub fn new(membership: Arc<dyn Membership>, transport: Arc<dyn Transport>) -> Arc<Self> {
         let piggyback = Arc::default();
-        Arc::new(Self {
+        let peers = Arc::new(Self {
             id: membership.id(),
             views: membership.views(),
             departures: Mutex::default(),
@@ -143,7 +144,9 @@ impl Peers {
             clients_away: Notify::new(),
             piggyback,
             made: std::array::from_fn(|_| AtomicU64::new(0)),
-        })
+        });
+        store_reads::connect(&peers);
+        peers
     }
 
     /// Only the first call has an effect.

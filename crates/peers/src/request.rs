@@ -63,6 +63,8 @@ pub enum Kind {
     ColdStores = 29,
     /// How a node's writes and its cold store are.
     Storage = 30,
+    /// A read of shards that only their owner's store can read.
+    StoreRead = 31,
 }
 
 impl Kind {
@@ -91,6 +93,7 @@ impl Kind {
             Self::ConnectCall => "connect_call",
             Self::ColdStores => "cold_stores",
             Self::Storage => "storage",
+            Self::StoreRead => "store_read",
         }
     }
 }

@@ -101,6 +101,7 @@ async fn answer(
             request.answer(|asked| stores.unwrap_or_default().answer(asked)).await
         }
         Kind::Storage => request.answer(async |AskStorage {}| frontend.own_storage()).await,
+        Kind::StoreRead => peers.answer_store_read(request).await,
         Kind::IsOpen => request.answer(|asked| frontend.answer_is_open(asked)).await,
         Kind::Statistics => request.answer(async |asked| node.statistics.answer(&asked)).await,
     }

@@ -8,6 +8,7 @@ use engine::values::time::Timestamp;
 use proto::steadfast::api::v1::{
     ClusterEventKind, ClusterNode, ClusterProblem, DescribeClusterResponse, Replication, Standby,
 };
+use store::distributed::Host;
 use text::duration::rounded;
 
 use super::problem::{LAG_MAX, critical, problem};
@@ -22,10 +23,12 @@ const CALLBACK_URL_MISSING: &str = "CallbackUrlMissing";
 const STANDBY_MISSING: &str = "StandbyMissing";
 const STANDBY_LAGGING: &str = "StandbyLagging";
 const TWO_PRIMARIES: &str = "TwoPrimaries";
+const HOST_DOWN: &str = "DatabaseHostDown";
+const HOST_UNSAFE: &str = "DatabaseHostUnsafe";
 /// The alerts find this one in another way, because one server can have it, too.
 const REFUSES_WRITES: &str = "ServerRefusesWrites";
 
-pub const REASONS: [&str; 12] = [
+pub const REASONS: [&str; 14] = [
     NODE_FENCED,
     NODE_UNREACHABLE,
     SHARDS_WITHOUT_OWNER,
@@ -34,6 +37,8 @@ pub const REASONS: [&str; 12] = [
     STANDBY_MISSING,
     STANDBY_LAGGING,
     TWO_PRIMARIES,
+    HOST_DOWN,
+    HOST_UNSAFE,
     sites::GUARD_RUNS_OUT,
     sites::UNREACHABLE,
     sites::NOT_FOLLOWING,
@@ -134,6 +139,18 @@ pub(super) fn of_old_primary(host: &str) -> ClusterProblem {
     let advice = "Each may have commits that the other lacks. Do not discard the promoted one, even if it was meant for a drill. \
         Stop the old primary, or make it a standby with pg_rewind.";
     critical(problem(TWO_PRIMARIES, host, summary, advice))
+}
+
+/// For a machine of a distributed database.
+pub fn of_host(Host { address, is_up, unsafe_setting }: &Host) -> Option<ClusterProblem> {
+    if let Some(setting) = unsafe_setting {
+        let summary = format!("The database host {address} {setting}.");
+        let advice = "Until then, a power failure may lose acknowledged work, and no node starts.";
+        return Some(critical(problem(HOST_UNSAFE, address, summary, advice)));
+    }
+    let summary = format!("The database host {address} does not answer.");
+    let advice = "Work goes on while two of three replicas answer. Start the host again, or replace it, before a second one fails.";
+    (!is_up).then(|| problem(HOST_DOWN, address, summary, advice))
 }
 
 /// One for each name.

@@ -7,6 +7,7 @@ use engine::values::time::{Timestamp, wire};
 use proto::steadfast::api::v1::{
     ClusterNode, ClusterProblem, DescribeClusterResponse, Replication, Standby,
 };
+use store::distributed::Health;
 use store::{Member, StoreError};
 use tokio::time::timeout;
 
@@ -81,7 +82,16 @@ impl Node {
         if self.callback_url_is_own && self.nexus.endpoints.has_external() {
             all.extend(problems::of_own_callback_url(cluster));
         }
+        all.extend(
+            self.store_health().unwrap_or_default().hosts.iter().filter_map(problems::of_host),
+        );
+        all.sort_by_key(|problem| !problem.is_critical);
         all
+    }
+
+    /// `None` unless the database is a distributed one.
+    pub fn store_health(&self) -> Option<Health> {
+        Some(self.peers.as_ref()?.membership.distributed()?.health())
     }
 
     pub fn different_settings(&self) -> Option<ClusterProblem> {

@@ -248,6 +248,22 @@ metrics! {
         "Shards that this node has given to others.";
     TWO_PRIMARIES: Gauge "steadfast_database_two_primaries"
         "1 if this node uses a promoted database while the old primary accepts writes.";
+    DATABASE_HOSTS: Gauge "steadfast_database_hosts"
+        "Cassandra hosts in the data centre of the keyspace.";
+    DATABASE_HOSTS_DOWN: Gauge "steadfast_database_hosts_down"
+        "Cassandra hosts that do not answer this node.";
+    DATABASE_HOSTS_UNSAFE: Gauge "steadfast_database_hosts_unsafe"
+        "Cassandra hosts that acknowledge writes before they are on disk.";
+    OVERLAY_BYTES: Gauge "steadfast_cassandra_overlay_bytes"
+        "Memory for commits that wait for a checkpoint.";
+    CHECKPOINTS: Counter "steadfast_cassandra_checkpoints_total"
+        "Checkpoints that this node has completed.";
+    FAILED_CHECKPOINTS: Counter "steadfast_cassandra_checkpoints_failed_total"
+        "Checkpoints that have failed.";
+    PAGES_READ: Counter "steadfast_cassandra_pages_read_total"
+        "Pages that this node has read from Cassandra.";
+    PAGES_WRITTEN: Counter "steadfast_cassandra_pages_written_total"
+        "Pages that this node has written.";
     STANDBYS: Gauge "steadfast_database_standbys"
         "Standbys that are connected to the database.";
     STANDBYS_SYNCHRONOUS: Gauge "steadfast_database_standbys_required"

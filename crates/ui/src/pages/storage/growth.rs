@@ -69,7 +69,7 @@ pub(super) fn section(view: &View, report: &DescribeStorageResponse) -> Markup {
                 dt { "Reusable space" }
                 dd { @if database.is_reusable_estimate { "about " } (bytes(database.reusable)) }
                 dt { "Free disk space" }
-                dd { @if let Some(room) = database.room { (bytes(room)) } @else { "PostgreSQL does not report it" } }
+                dd { @if let Some(room) = database.room { (bytes(room)) } @else { "The database does not report it" } }
                 @if growth.outlook() == Outlook::Growing {
                     dt { "Growth" }
                     dd { (bytes(growth.bytes_per_day)) " a day, as in the last " (span_text(span(growth.basis.as_ref()))) }
