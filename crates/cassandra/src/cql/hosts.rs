@@ -1,0 +1,165 @@
+//! Asks each host for its settings: at the start, and then regularly, because a host may come back with other ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use scylla::client::session::Session;
+use scylla::cluster::Node;
+use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
+use scylla::statement::Statement;
+use store::distributed::Host;
+use tokio::time::sleep;
+
+use super::schema::Placement;
+use super::session::rows;
+use crate::error::CassandraError::{self, Setting};
+use crate::error::{Result, cause_of};
+use crate::sync::lock;
+
+const INTERVAL: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
+const SELECT: &str = "SELECT name, value FROM system_views.settings \
+    WHERE name IN ('commitlog_sync', 'commit_failure_policy', 'paxos_variant')";
+
+struct Surveyed {
+    node: Arc<Node>,
+    settings: Result<BTreeMap<String, Option<String>>>,
+}
+
+impl Surveyed {
+    async fn ask(session: &Session, node: Arc<Node>) -> Self {
+        let mut select = Statement::new(SELECT);
+        let only =
+            SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(Arc::clone(&node)), None);
+        select.set_load_balancing_policy(Some(only));
+        select.set_request_timeout(Some(TIMEOUT));
+        Self { node, settings: rows(session, select).await.map(BTreeMap::from_iter) }
+    }
+
+    fn setting(&self, name: &str) -> Option<&str> {
+        self.settings.as_ref().ok()?.get(name)?.as_deref()
+    }
+
+    fn unsafe_setting(&self) -> Option<String> {
+        self.settings.as_ref().ok()?;
+        let (name, remedy) = if !matches!(self.setting("commitlog_sync"), Some("batch" | "group")) {
+            ("commitlog_sync", "set it to batch and remove commitlog_sync_period")
+        } else if self.setting("commit_failure_policy") == Some("ignore") {
+            ("commit_failure_policy", "set it to stop")
+        } else {
+            return None;
+        };
+        let value = self.setting(name).unwrap_or("unknown");
+        Some(format!(
+            "has {name}: {value}, so it may acknowledge writes that are not on disk; in its cassandra.yaml, {remedy}, and restart it"
+        ))
+    }
+
+    fn host(&self) -> Host {
+        Host {
+            address: self.node.address.to_string(),
+            is_up: self.settings.is_ok(),
+            unsafe_setting: self.unsafe_setting(),
+        }
+    }
+}
+
+/// The hosts of the keyspace's data centre.
+pub(super) struct Hosts {
+    session: Arc<Session>,
+    datacenter: String,
+    last: Mutex<Vec<Surveyed>>,
+}
+
+impl Hosts {
+    /// Surveys them until the result is dropped. A host that is down keeps no node from starting.
+    pub(super) async fn watch(
+        session: &Arc<Session>,
+        placement: &Placement,
+    ) -> Result<Arc<Self>, CassandraError> {
+        let hosts = Arc::new(Self {
+            session: Arc::clone(session),
+            datacenter: placement.datacenter.clone(),
+            last: Mutex::default(),
+        });
+        hosts.survey().await;
+        hosts.check(placement.replicas)?;
+        tokio::spawn(keep_surveying(Arc::downgrade(&hosts)));
+        Ok(hosts)
+    }
+
+    async fn survey(&self) {
+        let mut nodes = self.session.get_cluster_state().get_nodes_info().to_vec();
+        nodes.retain(|node| node.datacenter.as_ref() == Some(&self.datacenter));
+        nodes.sort_by_key(|node| node.address.ip());
+        let surveyed =
+            join_all(nodes.into_iter().map(|node| Surveyed::ask(&self.session, node))).await;
+        *lock(&self.last) = surveyed;
+    }
+
+    fn check(&self, replicas: usize) -> Result<(), CassandraError> {
+        let all = lock(&self.last);
+        if let Some((host, setting)) =
+            all.iter().find_map(|it| Some((it.node.address, it.unsafe_setting()?)))
+        {
+            return Err(Setting(format!("the host {host} {setting}")));
+        }
+        if all.len() < replicas {
+            let (datacenter, hosts) = (&self.datacenter, text::counted(all.len(), "host"));
+            return Err(Setting(format!(
+                "the data centre {datacenter} has {hosts}, but {replicas} replicas need {replicas}; add hosts"
+            )));
+        }
+        match &all[0].settings {
+            Err(error) if all.iter().all(|host| host.settings.is_err()) => Err(Setting(format!(
+                "no host tells its settings ({}); this needs Apache Cassandra 5.0, and GRANT SELECT ON system_views.settings",
+                cause_of(error)
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn all(&self) -> Vec<Host> {
+        lock(&self.last).iter().map(Surveyed::host).collect()
+    }
+
+    pub(super) fn advice(&self) -> Vec<(String, &'static str)> {
+        let all = lock(&self.last);
+        let mut advice = Vec::new();
+        if let Some(host) =
+            all.iter().find(|host| host.setting("paxos_variant").is_some_and(|it| it != "v2"))
+        {
+            let text = format!("The host {} does not have paxos_variant: v2.", host.node.address);
+            advice.push((text, "Set it on all hosts. Takeovers are only tested with it."));
+        }
+        let racks = BTreeSet::from_iter(all.iter().map(|host| &host.node.rack)).len();
+        if racks < 3 {
+            let text = format!("The hosts are in {}.", text::counted(racks, "rack"));
+            advice.push((
+                text,
+                "Only with three racks does work go on when a whole rack or zone fails.",
+            ));
+        }
+        advice
+    }
+}
+
+async fn keep_surveying(hosts: Weak<Hosts>) {
+    loop {
+        sleep(INTERVAL).await;
+        let Some(hosts) = hosts.upgrade() else { return };
+        let before = hosts.all();
+        hosts.survey().await;
+        for Host { address, is_up, unsafe_setting } in
+            hosts.all().into_iter().filter(|it| !before.contains(it))
+        {
+            match unsafe_setting {
+                Some(setting) => tracing::error!(host = address, "a Cassandra host {setting}"),
+                None if is_up => tracing::info!(host = address, "a Cassandra host answers"),
+                None => tracing::warn!(host = address, "a Cassandra host does not answer"),
+            }
+        }
+    }
+}

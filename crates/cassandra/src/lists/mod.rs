@@ -1,0 +1,32 @@
+//! Lists and counts (docs/internals/cassandra.md#lists).
+//!
+//! For each shard, [`plan`] picks the ranges of the index with the fewest rows that still have all matches. [`spans`] has the
+//! ranges for one condition. [`candidates`] reads them in the order of the list. If [`known`] cannot decide from an index
+//! entry, the filter is applied to the run itself.
+
+mod candidates;
+pub(crate) mod count;
+mod known;
+pub(crate) mod list;
+mod plan;
+mod spans;
+
+use std::time::Duration;
+
+use store::StoreError;
+use tokio::time::timeout;
+
+use crate::error::Result;
+
+/// Well below the time for which replaced pages stay.
+const TIME_MAX: Duration = Duration::from_secs(20);
+
+/// A statement that fails does so sooner. So a query that takes this long has too much to read.
+async fn within_time_limit<T>(query: impl Future<Output = Result<T>>) -> Result<T> {
+    timeout(TIME_MAX, query).await.unwrap_or_else(|_| {
+        let cause = format!(
+            "it needs more than {TIME_MAX:?} on Cassandra; add a condition on an id, the type, the status, a time or a search attribute"
+        );
+        Err(StoreError::InvalidFilter { cause: cause.into() })
+    })
+}
