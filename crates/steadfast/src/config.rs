@@ -29,7 +29,6 @@ mod log_level;
 mod mistake;
 pub(crate) mod moving;
 mod output;
-mod postgres;
 pub(crate) mod quota_command;
 mod remote;
 pub(crate) mod replay;
@@ -41,6 +40,7 @@ mod short_help;
 mod sign_in;
 pub(crate) mod site;
 mod span;
+mod store_flag;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -70,9 +70,9 @@ pub(crate) use self::error::FlagError;
 pub(crate) use self::file::FromFile;
 pub(crate) use self::mistake::explain;
 pub(crate) use self::output::TextOrJson;
-pub(crate) use self::postgres::{PostgresFlag, postgres_address};
 pub(crate) use self::remote::{Remote, Security};
 pub(crate) use self::short_help::short_help;
+pub(crate) use self::store_flag::{StoreFlag, postgres_address};
 use self::tls::TlsFlags;
 pub(crate) use self::tools::{AlertsCommand, Doctor, Mcp, Migrate, Tool};
 use self::traces::TraceFlags;
@@ -305,7 +305,7 @@ pub(crate) struct Dev {
     pub db_filename: Option<PathBuf>,
 
     #[command(flatten)]
-    pub postgres: PostgresFlag,
+    pub store: StoreFlag,
 
     /// Keep everything in memory. All data is lost when the server stops.
     #[arg(long, env = "STEADFAST_IN_MEMORY")]
@@ -477,7 +477,7 @@ impl Dev {
     fn for_tests(port: u16) -> Self {
         Self {
             db_filename: None,
-            postgres: PostgresFlag::default(),
+            store: StoreFlag::default(),
             in_memory: true,
             port,
             http_port: Some(0),
@@ -521,7 +521,7 @@ impl Dev {
         let flags = [
             ("--in-memory", self.in_memory),
             ("--db-filename", self.db_filename.is_some()),
-            ("--store", self.postgres.is_set()),
+            ("--store", self.store.is_set()),
         ];
         flags.into_iter().filter(|(_, is_given)| *is_given).map(|(flag, _)| flag).collect()
     }
@@ -529,7 +529,7 @@ impl Dev {
     /// The file where everything is kept, unless it is in memory or in PostgreSQL.
     pub(crate) fn database(&self) -> Option<&Path> {
         let file = self.db_filename.as_deref();
-        let has_file = !self.in_memory && !self.postgres.is_set();
+        let has_file = !self.in_memory && !self.store.is_set();
         has_file.then(|| file.unwrap_or(Path::new("steadfast.db")))
     }
 

@@ -4,6 +4,7 @@ use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use cassandra::CassandraError;
 use net::tls::TlsError;
 use server::StartError;
 use store::survey::CommitObstacle;
@@ -42,6 +43,8 @@ pub(crate) enum ProcessError {
     Panic(#[from] tokio::task::JoinError),
     #[error("--store {address}: {cause}")]
     Postgres { address: String, cause: PostgresError },
+    #[error("--store {address}: {cause}")]
+    Cassandra { address: String, cause: CassandraError },
     /// The gate of the site has never reached the database.
     #[error("--store {address}: {cause}")]
     Unreachable { address: String, cause: String },

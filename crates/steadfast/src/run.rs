@@ -109,8 +109,9 @@ fn log_to(stderr: &Output, level: &str, format: LogFormat) -> Result<(), FlagErr
     let filter: Targets =
         level.parse().map_err(|error| FlagError::value(&format!("--log-level {level}"), error))?;
     // The first warns of each odd handshake, so strangers could fill the log. The others would log stored data.
-    let unchosen =
-        ["rustls", "rmcp", "tokio_postgres"].into_iter().filter(|name| !level.contains(name));
+    let unchosen = ["rustls", "rmcp", "tokio_postgres", "scylla"]
+        .into_iter()
+        .filter(|name| !level.contains(name));
     let filter = filter.with_targets(unchosen.map(|name| (name, LevelFilter::OFF)));
     let stderr = stderr.clone();
     let builder = tracing_subscriber::fmt()

@@ -6,6 +6,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::memory_limit;
+use cassandra::{CassandraAddress, Keyspace, Setup, Tuning};
 use clock::wall_time;
 use engine::values::time::Timestamp;
 use node::peers::{AUTH, Contact, Endpoint};
@@ -14,7 +16,7 @@ use store::{
     BoxFuture, Durability, Joining, Member, Membership, MemoryStore, NotJoined, PostgresAddress,
     PostgresError, PostgresStore, SiteGate, SqliteStore, Stopped, Store, StoreError,
 };
-use tokio::net::{TcpListener, UdpSocket};
+use tokio::net::{TcpListener, ToSocketAddrs, UdpSocket};
 
 use crate::config::{ClusterFlags, Dev};
 use crate::error::{ClockOffset, ProcessError};
@@ -56,6 +58,7 @@ impl<E: Into<ProcessError>> From<E> for Obstacle {
             }
             | ProcessError::CannotCommit { .. }
             | ProcessError::Start(StartError::Store(_)) => Self::Database(error),
+            ProcessError::Cassandra { ref cause, .. } if cause.may_pass() => Self::Database(error),
             _ => Self::Own(error),
         }
     }
@@ -99,15 +102,10 @@ impl Storage {
         let flags = &dev.cluster;
         let refused = |cause| ProcessError::Postgres { address: address.to_string(), cause };
         compare_clocks(address, flags).await.map_err(refused)??;
-        let own = own_address(address, flags, &listener).await?;
-        let host = whoami::hostname().unwrap_or_default();
-        let name = format!("{host} ({own})");
-        let endpoint = Endpoint::new(listener, own.clone()).map_err(ProcessError::NoClusterKey)?;
-        let joining = Joining {
-            cluster: Some(flags.name().to_owned()),
-            name,
-            contact: endpoint.contact(dev.shared_settings()),
-        };
+        // A database behind a Unix socket is on this machine.
+        let host = address.tcp_host().unwrap_or(("localhost", 5432));
+        let own = own_address(&[host], flags, &listener).await?;
+        let (endpoint, joining) = introduce(dev, listener, &own)?;
         let store = Arc::new(match gate {
             None => PostgresStore::open(address, &joining).await.map_err(refused)?,
             Some(gate) => gate.open(&joining).await.map_err(|error| match error {
@@ -115,20 +113,84 @@ impl Storage {
                 NotJoined::Refused(error) => refused(error).into(),
             })?,
         });
-        let is_protected = store.views().borrow().members.iter().any(has_access_control);
-        if is_protected && !dev.access.is_on() && !dev.access.allow_anyone_full_access {
-            // After a failure, the others fence this member.
-            let _ = store.close().await;
-            return Err(ProcessError::OpensCluster.into());
-        }
-        let cluster = ClusterOptions {
-            membership: store.clone(),
-            transport: endpoint.into_transport(store.clone()),
-        };
+        let cluster = cluster_options(&store, endpoint, dev).await?;
         let summary = summary(address, &store, dev, &own);
         let endings = Endings { stopped: store.stopped(), handed_over: store.handed_over() };
         Ok(Self { endings, store, summary, cluster: Some(cluster) })
     }
+
+    /// Joins the cluster in a keyspace. `listener` is the cluster port.
+    pub(crate) async fn in_cassandra(
+        address: &CassandraAddress,
+        dev: &Dev,
+        listener: TcpListener,
+    ) -> Result<Self, Obstacle> {
+        let refused = |cause| ProcessError::Cassandra { address: address.to_string(), cause };
+        let mut tuning = Tuning::default();
+        tuning.cache_bytes = memory_limit::scaled(tuning.cache_bytes);
+        tuning.checkpoint_bytes = memory_limit::scaled(tuning.checkpoint_bytes);
+        let keyspace = Keyspace::connect(address, tuning).await.map_err(refused)?;
+        compare_with_cassandra_clock(keyspace.setup(), &dev.cluster)?;
+        let own = own_address(&address.contact_points(), &dev.cluster, &listener).await?;
+        let (endpoint, joining) = introduce(dev, listener, &own)?;
+        let store = Arc::new(keyspace.join(&joining).await.map_err(refused)?);
+        // At first sight, the lease of a dead member holds, too.
+        drop(store.wait_for_signs_of_life().await);
+        let cluster = cluster_options(&store, endpoint, dev).await?;
+        let replicas = keyspace.setup().replicas;
+        let safety = format!(
+            "all acknowledged work is on the disks of at least {} of {replicas} replicas",
+            replicas / 2 + 1
+        );
+        let summary =
+            format!("{address} (experimental); {safety}\n{}", cluster_line(&*store, dev, &own));
+        let endings =
+            Endings { stopped: store.stopped(), handed_over: Box::pin(std::future::pending()) };
+        Ok(Self { endings, store, summary, cluster: Some(cluster) })
+    }
+}
+
+/// The cluster port, and what the node says about itself. `own` is the address of that port.
+fn introduce(
+    dev: &Dev,
+    listener: TcpListener,
+    own: &str,
+) -> Result<(Endpoint, Joining), ProcessError> {
+    let endpoint = Endpoint::new(listener, own.to_owned()).map_err(ProcessError::NoClusterKey)?;
+    let joining = Joining {
+        cluster: Some(dev.cluster.name().to_owned()),
+        name: format!("{} ({own})", whoami::hostname().unwrap_or_default()),
+        contact: endpoint.contact(dev.shared_settings()),
+    };
+    Ok((endpoint, joining))
+}
+
+/// For a node that has joined. It leaves again if it would open a protected cluster to all.
+async fn cluster_options(
+    store: &Arc<impl Store + Membership + 'static>,
+    endpoint: Endpoint,
+    dev: &Dev,
+) -> Result<ClusterOptions, ProcessError> {
+    let is_protected = store.views().borrow().members.iter().any(has_access_control);
+    if is_protected && !dev.access.is_on() && !dev.access.allow_anyone_full_access {
+        // After a failure, the others fence this member.
+        let _ = store.close().await;
+        return Err(ProcessError::OpensCluster);
+    }
+    Ok(ClusterOptions {
+        membership: store.clone(),
+        transport: endpoint.into_transport(store.clone()),
+    })
+}
+
+/// The line of the greeting about the other nodes.
+fn cluster_line(store: &dyn Membership, dev: &Dev, own: &str) -> String {
+    let runs = |it: &&Member| it.id != store.id() && it.holds_lease();
+    let others = match store.views().borrow().members.iter().filter(runs).count() {
+        0 => "no other node yet".to_owned(),
+        count => text::counted(count, "other node"),
+    };
+    format!("Cluster:   {}, with {others}; nodes reach this one at {own}", dev.cluster.name())
 }
 
 /// The lines of the greeting about the database. `own` is the address of the cluster port.
@@ -145,11 +207,6 @@ fn summary(address: &PostgresAddress, store: &PostgresStore, dev: &Dev, own: &st
         }
         Durability::Replicated => "all acknowledged work is on its disk and on a standby",
     };
-    let runs = |it: &&Member| it.id != store.id() && it.holds_lease();
-    let others = match store.views().borrow().members.iter().filter(runs).count() {
-        0 => "no other node yet".to_owned(),
-        count => text::counted(count, "other node"),
-    };
     let new = if store.is_new() { " (new)" } else { "" };
     let site = dev.sites.name.as_ref().map_or_else(String::new, |name| match store.sites() {
         Some(_) => format!("\nSite:      {name}, which is active"),
@@ -157,10 +214,7 @@ fn summary(address: &PostgresAddress, store: &PostgresStore, dev: &Dev, own: &st
             format!("\nSite:      {name}; the database has no sites until `steadfast site init`")
         }
     });
-    let cluster = dev.cluster.name();
-    format!(
-        "{address}{new}; {safety}\nCluster:   {cluster}, with {others}; nodes reach this one at {own}{site}"
-    )
+    format!("{address}{new}; {safety}\n{}{site}", cluster_line(store, dev, own))
 }
 
 /// A node that has died does not count: the operator may start the whole cluster again without access control.
@@ -176,6 +230,15 @@ pub(crate) async fn compare_clocks(
     let asked = wall_time();
     let time = Timestamp(PostgresStore::time(address).await?);
     Ok(check_clock(asked..wall_time(), time, flags.clock_offset_max()))
+}
+
+pub(crate) fn compare_with_cassandra_clock(
+    setup: &Setup,
+    flags: &ClusterFlags,
+) -> Result<(), ClockOffset> {
+    let Some((time, asked)) = &setup.clock else { return Ok(()) };
+    let [start, end] = [asked.start, asked.end].map(|at| wall_time().before(at.elapsed()));
+    check_clock(start..end, Timestamp(*time), flags.clock_offset_max())
 }
 
 /// Timers would fire early or late by the difference. The database has read its clock at some time in `own`.
@@ -194,7 +257,7 @@ fn check_clock(
 
 /// The `HOST:PORT` under which other nodes reach the cluster port.
 async fn own_address(
-    database: &PostgresAddress,
+    database_hosts: &[impl ToSocketAddrs],
     flags: &ClusterFlags,
     listener: &TcpListener,
 ) -> Result<String, ProcessError> {
@@ -208,9 +271,14 @@ async fn own_address(
     // This sends nothing. It only asks the operating system for the route.
     let route = async {
         let socket = UdpSocket::bind((local.ip(), 0)).await?;
-        // A database behind a Unix socket is on this machine.
-        socket.connect(database.tcp_host().unwrap_or(("localhost", local.port()))).await?;
-        socket.local_addr()
+        let mut connected = Ok(());
+        for host in database_hosts {
+            connected = socket.connect(host).await;
+            if connected.is_ok() {
+                break;
+            }
+        }
+        connected.and_then(|()| socket.local_addr())
     };
     let route = route.await.map_err(ProcessError::NoRoute)?;
     Ok(SocketAddr::new(route.ip(), local.port()).to_string())

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cassandra::{CassandraAddress, CassandraError};
 use store::{PostgresError, StoreError};
 
 use super::format::FormatError;
@@ -13,6 +14,8 @@ pub enum MoveError {
     Store(#[from] StoreError),
     #[error("--store {address}: {cause}")]
     Postgres { address: String, cause: PostgresError },
+    #[error("--store {address}: {cause}")]
+    Cassandra { address: String, cause: CassandraError },
     #[error("{}: {cause}", path.display())]
     File { path: PathBuf, cause: io::Error },
     #[error("the export cannot be written: {0}")]
@@ -28,7 +31,7 @@ pub enum MoveError {
     )]
     Live(String),
     #[error(
-        "{0} has data already, if only from a server's start; name a new file or schema, or remove this one first (docs/migrate/between-stores.md#between-stores)"
+        "{0} has data already, if only from a server's start; name a new file, schema or keyspace, or remove this one first (docs/migrate/between-stores.md#between-stores)"
     )]
     HasData(String),
     #[error(
@@ -52,6 +55,11 @@ pub enum MoveError {
 }
 
 impl MoveError {
+    /// For `map_err`.
+    pub(crate) fn of_keyspace(address: &CassandraAddress) -> impl Fn(CassandraError) -> Self {
+        move |cause| Self::Cassandra { address: address.to_string(), cause }
+    }
+
     /// For `map_err`.
     pub(crate) fn of_file(path: &Path) -> impl Fn(io::Error) -> Self {
         move |cause| Self::File { path: path.to_owned(), cause }

@@ -25,6 +25,7 @@ mod new_file;
 pub mod notes;
 mod place;
 mod progress;
+pub mod snapshots;
 mod target;
 pub mod temporal;
 

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cassandra::{CassandraAddress, CassandraError, Keyspace, Tuning};
 use store::packs::{Pack, PackQuery};
 use store::{PostgresAddress, PostgresError, PostgresStore, Sink, SqliteStore, StoreError, View};
 use tokio::time::sleep;
@@ -24,6 +25,11 @@ pub enum Place {
         /// The cluster for which an import writes. `None` accepts any.
         cluster: Option<String>,
     },
+    Cassandra {
+        address: Box<CassandraAddress>,
+        /// As for PostgreSQL.
+        cluster: Option<String>,
+    },
 }
 
 /// Without a password.
@@ -32,6 +38,7 @@ impl fmt::Display for Place {
         match self {
             Self::File(path) => path.display().fmt(out),
             Self::Postgres { address, .. } => address.fmt(out),
+            Self::Cassandra { address, .. } => address.fmt(out),
         }
     }
 }
@@ -41,7 +48,7 @@ impl Place {
     pub(crate) fn size(&self) -> Total {
         match self {
             Self::File(path) => Total::About(size_of_database(path)),
-            Self::Postgres { .. } => Total::Unknown,
+            Self::Postgres { .. } | Self::Cassandra { .. } => Total::Unknown,
         }
     }
 
@@ -51,6 +58,10 @@ impl Place {
             Self::File(path) => Ok(SqliteStore::dump(path, false, sink)?),
             Self::Postgres { address, .. } => {
                 PostgresStore::dump(address, sink).await.map_err(self.failed())
+            }
+            Self::Cassandra { address, .. } => {
+                let Some(keyspace) = existing(address).await? else { return Ok(false) };
+                keyspace.dump(sink).await.map(|()| true).map_err(MoveError::of_keyspace(address))
             }
         }
     }
@@ -63,10 +74,15 @@ impl Place {
         match self {
             Self::File(path) => SqliteStore::dump(path, true, sink).map_err(self.refused()),
             Self::Postgres { address, .. } => {
-                let before = self.wait_until_unused(address).await?;
-                let exists = self.dump_live(sink).await?;
-                self.check_unused_since(address, &before).await?;
-                Ok(exists)
+                let view = async || PostgresStore::view(address).await.map_err(self.failed());
+                self.dump_unused(view, sink).await
+            }
+            Self::Cassandra { address, .. } => {
+                let Some(keyspace) = existing(address).await? else { return Ok(false) };
+                let view = async || {
+                    Ok(keyspace.cluster().await.map_err(MoveError::of_keyspace(address))?.1)
+                };
+                self.dump_unused(view, sink).await
             }
         }
     }
@@ -89,6 +105,7 @@ impl Place {
             Self::Postgres { address, .. } => {
                 PostgresStore::pack_totals(address).await.map_err(self.failed())?
             }
+            Self::Cassandra { .. } => Vec::new(),
         }))
     }
 
@@ -100,6 +117,7 @@ impl Place {
             Self::Postgres { address, .. } => {
                 PostgresStore::list_packs(address, query).await.map_err(self.failed())
             }
+            Self::Cassandra { .. } => Ok(Vec::new()),
         }
     }
 
@@ -110,25 +128,29 @@ impl Place {
             Self::Postgres { address, .. } => {
                 PostgresStore::clear(address, kept).await.map_err(self.failed())
             }
+            Self::Cassandra { address, .. } => {
+                Keyspace::clear(address, kept).await.map_err(MoveError::of_keyspace(address))
+            }
         }
     }
 
     /// A node that was killed leaves its row behind. It is dead if its lease ends, which takes a few seconds.
-    async fn wait_until_unused(&self, address: &PostgresAddress) -> Result<View, MoveError> {
-        let view = PostgresStore::view(address).await.map_err(self.failed())?;
-        while view.members.iter().any(store::Member::holds_lease) {
+    async fn dump_unused(
+        &self,
+        view: impl AsyncFn() -> Result<View, MoveError>,
+        sink: Sink<'_>,
+    ) -> Result<bool, MoveError> {
+        let before = view().await?;
+        while before.members.iter().any(store::Member::holds_lease) {
             sleep(POLL_EVERY).await;
-            self.check_unused_since(address, &view).await?;
+            self.check_unused_between(&before, &view().await?)?;
         }
-        Ok(view)
+        let exists = self.dump_live(sink).await?;
+        self.check_unused_between(&before, &view().await?)?;
+        Ok(exists)
     }
 
-    async fn check_unused_since(
-        &self,
-        address: &PostgresAddress,
-        before: &View,
-    ) -> Result<(), MoveError> {
-        let now = PostgresStore::view(address).await.map_err(self.failed())?;
+    fn check_unused_between(&self, before: &View, now: &View) -> Result<(), MoveError> {
         let mut members = now.members.iter();
         match members
             .find(|member| before.member(member.id).is_none_or(|old| old.commits != member.commits))
@@ -153,6 +175,14 @@ impl Place {
             }
             other => other.into(),
         }
+    }
+}
+
+/// `None` if the keyspace has no tables.
+async fn existing(address: &CassandraAddress) -> Result<Option<Keyspace>, MoveError> {
+    match Keyspace::connect(address, Tuning::default()).await {
+        Err(CassandraError::NoTables) => Ok(None),
+        connected => connected.map(Some).map_err(MoveError::of_keyspace(address)),
     }
 }
 

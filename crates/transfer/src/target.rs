@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cassandra::Keyspace;
 use futures_util::future::try_join_all;
 use node::shard::{SHARD_COUNT, shard_of};
 use store::{
-    Batch, Joining, Membership as _, PostgresStore, SqliteStore, Store, StoreError, StoreFuture,
-    Write,
+    Batch, Joining, Membership, PostgresStore, SqliteStore, Store, StoreError, StoreFuture, Write,
 };
 use tokio::sync::OnceCell;
 
@@ -16,6 +16,8 @@ use super::error::MoveError;
 use super::new_file::check_no_part_of_database;
 use super::notes::UNFINISHED;
 use super::place::Place;
+
+const _: () = assert!(SHARD_COUNT == cassandra::SHARD_COUNT);
 
 pub(crate) struct Target {
     pub store: Arc<dyn Store>,
@@ -98,20 +100,33 @@ impl Target {
 }
 
 async fn open(place: &Place) -> Result<Arc<dyn Store>, MoveError> {
-    let (address, cluster) = match place {
-        Place::File(path) => {
-            check_no_part_of_database(path)?;
-            return Ok(Arc::new(SqliteStore::open(path).map_err(place.refused())?));
-        }
-        Place::Postgres { address, cluster } => (address, cluster.clone()),
-    };
-    let joining = Joining {
-        cluster,
+    let joining = |cluster: &Option<String>| Joining {
+        cluster: cluster.clone(),
         name: format!("steadfast import, process {}", std::process::id()),
         ..Joining::default()
     };
-    let store = PostgresStore::open(address, &joining).await.map_err(place.failed())?;
-    // Nodes that were killed still own their shards.
+    match place {
+        Place::File(path) => {
+            check_no_part_of_database(path)?;
+            Ok(Arc::new(SqliteStore::open(path).map_err(place.refused())?))
+        }
+        Place::Postgres { address, cluster } => {
+            fence_others(
+                PostgresStore::open(address, &joining(cluster)).await.map_err(place.failed())?,
+            )
+            .await
+        }
+        Place::Cassandra { address, cluster } => {
+            let joined = async { Keyspace::create(address).await?.join(&joining(cluster)).await };
+            fence_others(joined.await.map_err(MoveError::of_keyspace(address))?).await
+        }
+    }
+}
+
+/// Nodes that were killed still own their shards.
+async fn fence_others(
+    store: impl Store + Membership + 'static,
+) -> Result<Arc<dyn Store>, MoveError> {
     store.look().await?;
     let view = Arc::clone(&store.views().borrow());
     for member in view.members.iter().filter(|member| member.id != store.id()) {

@@ -1,16 +1,20 @@
-//! `steadfast migrate`: prepares a PostgreSQL database for this version.
+//! `steadfast migrate`: prepares a PostgreSQL database or a Cassandra keyspace for this version.
 
+use cassandra::{CassandraAddress, FORMAT, Keyspace};
 use node::peers::{COLD_LEVEL, Contact};
 use store::{Member, Migration, PostgresAddress, PostgresError, PostgresStore};
 
 use super::error::{CommandError, Result};
-use crate::config::Migrate;
+use crate::config::{FlagError, Migrate};
 use crate::error::ProcessError;
 
 /// Returns one line that says what has changed, and one more if something is left to do.
 pub(super) async fn migrate(flags: &Migrate) -> Result<String> {
+    if let Some(address) = flags.store.cassandra()? {
+        return create_keyspace(flags, &address).await;
+    }
     let missing = "name the database with --store postgres://USER@HOST/DATABASE";
-    let address = flags.postgres.address()?.ok_or(CommandError::Usage(missing))?;
+    let address = flags.store.postgres()?.ok_or(CommandError::Usage(missing))?;
     let needs_pack_index = !flags.buckets.urls()?.is_empty();
     let failed = |cause| ProcessError::Postgres { address: address.to_string(), cause };
     let mut migration = PostgresStore::migrate(&address).await.map_err(failed)?;
@@ -34,6 +38,17 @@ pub(super) async fn migrate(flags: &Migrate) -> Result<String> {
         Migration { from, to } => format!("brought the tables from version {from} to {to}"),
     };
     Ok(format!("{address}: {done}.\n{left}"))
+}
+
+async fn create_keyspace(flags: &Migrate, address: &CassandraAddress) -> Result<String> {
+    if !flags.buckets.urls()?.is_empty() {
+        return Err(FlagError::NotOnCassandra("--cold-store").into());
+    }
+    let failed = |cause| ProcessError::Cassandra { address: address.to_string(), cause };
+    Ok(match Keyspace::create(address).await.map_err(failed)?.setup().is_new {
+        true => format!("{address}: created the tables, with version {FORMAT}.\n"),
+        false => format!("{address}: the tables have version {FORMAT} already.\n"),
+    })
 }
 
 async fn older_node(address: &PostgresAddress) -> Result<Option<String>, PostgresError> {

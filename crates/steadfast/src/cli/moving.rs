@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use cassandra::CassandraAddress;
 use transfer::temporal::{Report, Source};
-use transfer::{MoveError, Place, backup, export, temporal};
+use transfer::{MoveError, Place, backup, export, snapshots, temporal};
 
 use super::bar::Bar;
 use super::connect::{connect_with_hint, failure};
@@ -16,14 +17,31 @@ use super::summary;
 use crate::config::moving::{Backup, Export, Import, Moving, Restore, StoreFlags};
 use crate::config::{FlagError, TextOrJson};
 
+const USE_TRIAL: &str = "If this is only a copy, start its server with --trial, or it calls the apps of the original.\n";
+
 /// The whole output, and the exit code.
 pub(super) async fn moving(command: &Moving) -> Result<(String, ExitCode), MoveError> {
     let succeeded = |text| (text, ExitCode::SUCCESS);
     match command {
         Moving::Export(asked) => export(asked).await.map(succeeded),
         Moving::Import(asked) => import(asked).await,
-        Moving::Backup(asked) => back_up(asked).map(succeeded),
-        Moving::Restore(asked) => restore(asked).map(succeeded),
+        Moving::Backup(asked) => match place(&asked.store, None)? {
+            Place::Cassandra { address, .. } => {
+                back_up_keyspace(asked, &address).await.map(succeeded)
+            }
+            _ if asked.snapshot_command.is_some() => {
+                Err(refused("--snapshot-command needs --store cassandra://…"))
+            }
+            Place::File(database) => back_up(asked, &database).map(succeeded),
+            Place::Postgres { .. } => Err(not_for_postgres("pg_dump")),
+        },
+        Moving::Restore(asked) => match place(&asked.store, None)? {
+            Place::Cassandra { address, .. } => {
+                restore_keyspace(asked, &address).await.map(succeeded)
+            }
+            Place::File(database) => restore(asked, &database).map(succeeded),
+            Place::Postgres { .. } => Err(not_for_postgres("pg_restore")),
+        },
     }
 }
 
@@ -139,9 +157,8 @@ async fn import_from_temporal(
     Ok((chosen(asked.output, &json, text), ExitCode::from(u8::from(!is_complete))))
 }
 
-fn back_up(asked: &Backup) -> Result<String, MoveError> {
-    let database = database(&asked.store, "pg_dump")?;
-    let copy = backup::back_up(&database, &asked.file, asked.overwrite, &Bar::new())?;
+fn back_up(asked: &Backup, database: &Path) -> Result<String, MoveError> {
+    let copy = backup::back_up(database, &asked.file, asked.overwrite, &Bar::new())?;
     let (store, file) = (database.display().to_string(), asked.file.display().to_string());
     let text = format!("Backed up {store} to {file}: {}", summary::of_copy(&copy));
     let text = text + &summary::of_cold_backup(copy.in_buckets);
@@ -152,14 +169,13 @@ fn back_up(asked: &Backup) -> Result<String, MoveError> {
     Ok(chosen(asked.output, &json, text))
 }
 
-fn restore(asked: &Restore) -> Result<String, MoveError> {
-    let database = database(&asked.store, "pg_restore")?;
+fn restore(asked: &Restore, database: &Path) -> Result<String, MoveError> {
     let backup::Restored { copy, kept } =
-        backup::restore(&asked.file, &database, asked.replace, &Bar::new())?;
+        backup::restore(&asked.file, database, asked.replace, &Bar::new())?;
     let (store, file) = (database.display().to_string(), asked.file.display().to_string());
     let kept = Vec::from_iter(kept.iter().map(|file| file.display().to_string()));
     let mut text = format!("Restored {store} from {file}: {}", summary::of_copy(&copy));
-    text += "If this is only a copy, start its server with --trial, or it calls the apps of the original.\n";
+    text += USE_TRIAL;
     text += &summary::of_cold_restore(copy.in_buckets);
     text.extend(kept.iter().map(|file| format!("What was there before is in {file}.\n")));
     let json = object! {
@@ -170,6 +186,33 @@ fn restore(asked: &Restore) -> Result<String, MoveError> {
     Ok(chosen(asked.output, &json, text))
 }
 
+async fn back_up_keyspace(asked: &Backup, address: &CassandraAddress) -> Result<String, MoveError> {
+    let missing = "on Cassandra, a backup needs --snapshot-command; `steadfast export --live` needs none (docs/operate/cassandra.md#backup)";
+    let command = asked.snapshot_command.as_deref().ok_or_else(|| refused(missing))?;
+    snapshots::back_up(address, command, &asked.file, asked.overwrite).await?;
+    let (store, file) = (address.to_string(), asked.file.display().to_string());
+    let text = format!(
+        "Wrote the manifest of {store} to {file}. Keep it with the snapshots of all hosts: a restore needs both.\n"
+    );
+    Ok(chosen(asked.output, &object! { "store": store, "file": file }, text))
+}
+
+async fn restore_keyspace(
+    asked: &Restore,
+    address: &CassandraAddress,
+) -> Result<String, MoveError> {
+    if asked.replace {
+        return Err(wrong_flags(FlagError::NotOnCassandra("--replace")));
+    }
+    let count = snapshots::restore(address, &asked.file).await?;
+    let (store, file) = (address.to_string(), asked.file.display().to_string());
+    let text = format!(
+        "Restored {store} from {file}: {}.\n{USE_TRIAL}",
+        text::counted(count, "execution")
+    );
+    Ok(chosen(asked.output, &object! { "store": store, "file": file, "executions": count }, text))
+}
+
 /// `None` for the standard input or output.
 fn named(file: Option<&Path>) -> Option<&Path> {
     file.filter(|file| *file != Path::new("-"))
@@ -178,26 +221,26 @@ fn named(file: Option<&Path>) -> Option<&Path> {
 /// A move has two places, so a flag counts more than the variable of the other flag.
 fn place(flags: &StoreFlags, cluster: Option<String>) -> Result<Place, MoveError> {
     let variable = std::env::var_os("STEADFAST_DB_FILENAME").map(PathBuf::from);
-    let is_postgres = match (&flags.db_filename, flags.postgres.is_set()) {
-        (Some(_), true) if (flags.db_filename == variable) == flags.postgres.is_from_variable() => {
+    let is_url = match (&flags.db_filename, flags.store.is_set()) {
+        (Some(_), true) if (flags.db_filename == variable) == flags.store.is_from_variable() => {
             return Err(wrong_flags(FlagError::ExcludeEachOther("--db-filename", "--store")));
         }
         (Some(_), true) => flags.db_filename == variable,
         (_, is_set) => is_set,
     };
-    let address = if is_postgres { flags.postgres.address().map_err(wrong_flags)? } else { None };
+    if is_url && let Some(address) = flags.store.cassandra().map_err(wrong_flags)? {
+        return Ok(Place::Cassandra { address: Box::new(address), cluster });
+    }
+    let address = if is_url { flags.store.postgres().map_err(wrong_flags)? } else { None };
     let file = || Place::File(flags.db_filename.clone().unwrap_or_else(|| "steadfast.db".into()));
     Ok(address.map_or_else(file, |address| Place::Postgres { address: Box::new(address), cluster }))
 }
 
-/// The SQLite file. `tool` does the same for PostgreSQL.
-fn database(flags: &StoreFlags, tool: &str) -> Result<PathBuf, MoveError> {
-    match place(flags, None)? {
-        Place::File(path) => Ok(path),
-        Place::Postgres { .. } => Err(refused(&format!(
-            "this command is for SQLite, but --store names PostgreSQL; use {tool} (docs/operate/backup.md#postgresql)"
-        ))),
-    }
+/// `tool` does the same for PostgreSQL.
+fn not_for_postgres(tool: &str) -> MoveError {
+    refused(&format!(
+        "this command is for SQLite, but --store names PostgreSQL; use {tool} (docs/operate/backup.md#postgresql)"
+    ))
 }
 
 fn refused(text: &str) -> MoveError {

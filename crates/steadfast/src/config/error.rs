@@ -73,6 +73,10 @@ pub(crate) enum FlagError {
     Alerts(#[from] SetupError),
     #[error("--site: {NEEDS_POSTGRES}")]
     SiteWithoutPostgres,
+    #[error(
+        "{0} is not available on Cassandra (docs/operate/cassandra.md#what-differs-from-postgresql)"
+    )]
+    NotOnCassandra(&'static str),
     #[error("{NEEDS_POSTGRES}")]
     SiteCommandWithoutPostgres,
     #[error(

@@ -6,7 +6,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
 use super::cold::BucketFlags;
-use super::{PostgresFlag, Remote, TextOrJson};
+use super::{Remote, StoreFlag, TextOrJson};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Moving {
@@ -20,18 +20,22 @@ Examples:
     Export(Export),
     /// Fill a new store from an export, or take namespaces over from a Temporal server.
     ///
-    /// A store is a SQLite file or a PostgreSQL schema. No server may use the store meanwhile, and none starts on it until the import has finished.
+    /// A store is a SQLite file, a PostgreSQL schema or a Cassandra keyspace. No server may use the store meanwhile, and none starts on it until the import has finished.
     #[command(after_help = "\
 Examples:
   steadfast import app.export -f steadfast.db
   steadfast import --from-temporal --address temporal.internal:7233 -n billing -f steadfast.db")]
     Import(Box<Import>),
     /// Copy a SQLite database into one file, and check the copy. The server may run meanwhile.
+    ///
+    /// On Cassandra, the file is a manifest, and --snapshot-command saves the rest.
     #[command(after_help = "\
 Examples:
   steadfast backup /backups/monday.db -f /var/lib/steadfast/steadfast.db")]
     Backup(Backup),
     /// Put a backup in the place of a SQLite database. Stop the server first.
+    ///
+    /// On Cassandra, the file is a manifest. Load its snapshots into a new keyspace first.
     #[command(after_help = "\
 Examples:
   steadfast restore /backups/monday.db -f /var/lib/steadfast/steadfast.db --replace")]
@@ -46,7 +50,7 @@ pub(crate) struct StoreFlags {
     pub db_filename: Option<PathBuf>,
 
     #[command(flatten)]
-    pub postgres: PostgresFlag,
+    pub store: StoreFlag,
 }
 
 #[derive(Debug, Args)]
@@ -125,6 +129,10 @@ pub(crate) struct Backup {
 
     #[command(flatten)]
     pub store: StoreFlags,
+
+    /// For Cassandra: a shell command that runs `nodetool snapshot` for the table `pages` on all hosts.
+    #[arg(long, value_name = "COMMAND", value_parser = NonEmptyStringValueParser::new())]
+    pub snapshot_command: Option<String>,
 
     /// Replace the file if it exists.
     #[arg(long)]

@@ -10,7 +10,7 @@ use store::site::{GUARD_MIN, SiteName};
 
 use super::error::ValueError;
 use super::span::parse_span;
-use super::{FlagError, PostgresFlag, TextOrJson, postgres_address};
+use super::{FlagError, StoreFlag, TextOrJson, postgres_address};
 
 /// One of the settings in a node's contact. Only a node that watches another site has it.
 pub(crate) const OTHER_SITE: &str = "--other-site";
@@ -37,8 +37,9 @@ impl SiteFlags {
         self.other_site.as_ref().map(|url| postgres_address(OTHER_SITE, url.expose())).transpose()
     }
 
-    pub(crate) fn check_for_node(&self, store: &PostgresFlag) -> Result<(), FlagError> {
+    pub(crate) fn check_for_node(&self, store: &StoreFlag) -> Result<(), FlagError> {
         match &self.name {
+            Some(_) if store.is_cassandra() => Err(FlagError::NotOnCassandra("--site")),
             Some(_) if !store.is_set() => Err(FlagError::SiteWithoutPostgres),
             None if self.has_other() => {
                 Err(FlagError::Needs(OTHER_SITE, "--site with the name of this node's own site"))
@@ -77,7 +78,7 @@ pub(crate) enum SiteCommand {
 #[derive(Debug, Args)]
 pub(crate) struct Databases {
     #[command(flatten)]
-    postgres: PostgresFlag,
+    store: StoreFlag,
     /// Only gets a clear refusal.
     #[arg(short = 'f', long, hide = true)]
     db_filename: Option<PathBuf>,
@@ -87,7 +88,10 @@ pub(crate) struct Databases {
 
 impl Databases {
     pub(crate) fn own(&self) -> Result<PostgresAddress, FlagError> {
-        let address = self.postgres.address()?.filter(|_| self.db_filename.is_none());
+        if self.store.is_cassandra() {
+            return Err(FlagError::NotOnCassandra("a second site"));
+        }
+        let address = self.store.postgres()?.filter(|_| self.db_filename.is_none());
         address.ok_or(FlagError::SiteCommandWithoutPostgres)
     }
 }
@@ -177,7 +181,7 @@ pub(crate) struct TakeOver {
 #[derive(Debug, Args)]
 pub(crate) struct Lost {
     #[command(flatten)]
-    pub store: PostgresFlag,
+    pub store: StoreFlag,
 
     #[command(flatten)]
     pub sites: SiteFlags,

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand, ValueEnum as _};
 use clap_complete::Shell;
 
 use super::quota_command::QuotaArguments;
-use super::{Dev, OutputFormat, PostgresFlag, Remote, Security};
+use super::{Dev, OutputFormat, Remote, Security, StoreFlag};
 
 /// Commands for people.
 #[derive(Debug, Subcommand)]
@@ -88,13 +88,14 @@ Examples:
   steadfast health
   steadfast health --config /etc/steadfast/steadfast.toml")]
     Health(super::health::Health),
-    /// Create the tables in a PostgreSQL database, or bring them to the version of this program.
+    /// Create the tables in PostgreSQL or Cassandra, or bring them to the version of this program.
     ///
-    /// A start creates the tables by itself if there are none. A SQLite file needs no migration. With --cold-store, it also
+    /// On PostgreSQL, a start creates the tables by itself if there are none. A SQLite file needs no migration. With --cold-store, it also
     /// creates the pack index, for nodes whose role may not create tables. It asks no bucket.
     #[command(after_help = "\
 Examples:
-  steadfast migrate --store postgres://steadfast@db.internal/app")]
+  steadfast migrate --store postgres://steadfast@db.internal/app
+  steadfast migrate --store cassandra://db1,db2,db3/steadfast")]
     Migrate(Migrate),
     /// Check, recall, purge or find the closed runs that are in object storage.
     #[command(
@@ -179,7 +180,7 @@ pub(crate) struct Mcp {
 #[derive(Debug, Args)]
 pub(crate) struct Migrate {
     #[command(flatten)]
-    pub postgres: PostgresFlag,
+    pub store: StoreFlag,
     #[command(flatten)]
     pub buckets: super::cold::BucketFlags,
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use api::waiting::Reason;
 use base::memory_limit;
+use cassandra::CassandraAddress;
 use node::time_skipping::TimeSkipping;
 use platform::signals::{Signal, survive_file_size_limits};
 use store::site::Wait;
@@ -50,6 +51,7 @@ pub(super) struct Process {
     settings: Settings,
     test: Option<TestServer>,
     postgres: Option<PostgresAddress>,
+    cassandra: Option<CassandraAddress>,
     other_site: Option<PostgresAddress>,
     /// `None` before the first start, and when the process stops.
     sockets: Option<Sockets>,
@@ -81,9 +83,10 @@ impl Process {
             }
             memory_limit::set(bytes);
         }
-        dev.sites.check_for_node(&dev.postgres)?;
+        dev.sites.check_for_node(&dev.store)?;
         Ok(Self {
-            postgres: dev.postgres.address()?,
+            postgres: dev.store.postgres()?,
+            cassandra: dev.cassandra()?,
             other_site: dev.sites.other()?,
             dev,
             settings,
@@ -348,6 +351,10 @@ impl Process {
     }
 
     async fn open_storage(&mut self) -> Result<Storage, Obstacle> {
+        if let Some(address) = &self.cassandra {
+            return Storage::in_cassandra(address, &self.dev, bind_for_peers(&self.dev).await?)
+                .await;
+        }
         let Some(address) = self.postgres.clone() else {
             return match self.dev.database() {
                 Some(file) => Ok(Storage::in_file(file).await?),

@@ -61,7 +61,7 @@ pub(super) async fn findings(dev: &Dev, facts: &Facts) -> Vec<Finding> {
 }
 
 fn place(dev: &Dev, facts: &Facts) -> Option<Place> {
-    match dev.postgres.address_again() {
+    match dev.store.postgres_again() {
         Some(address) => Some(Place::Postgres { address: Box::new(address), cluster: None }),
         None => facts.file.as_ref().map(|file| Place::File(file.path.clone())),
     }

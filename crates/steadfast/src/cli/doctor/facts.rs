@@ -31,6 +31,8 @@ pub(super) struct Facts {
     pub file: Option<DataFile>,
     /// The PostgreSQL database that the flags name, or what is wrong with its URL.
     pub postgres: Result<Option<Database>, FlagError>,
+    /// What doctor says about the Cassandra keyspace, if the flags name one.
+    pub keyspace: Vec<super::Finding>,
     /// Who answers at the address of the gRPC port.
     pub address: SocketAddr,
     pub server: Answers,
@@ -114,6 +116,7 @@ pub(super) async fn gather(Doctor { dev, security, .. }: &Doctor) -> Facts {
         now: SystemClock::default().now(),
         file: path(dev, &server).map(|path| data_file(&path, &server)),
         postgres: database(dev).await,
+        keyspace: super::keyspace::findings(dev).await,
         address,
         server,
         ports: ports(dev),
@@ -130,7 +133,7 @@ pub(super) async fn gather(Doctor { dev, security, .. }: &Doctor) -> Facts {
 }
 
 async fn database(dev: &Dev) -> Result<Option<Database>, FlagError> {
-    let Some(address) = dev.postgres.address()? else { return Ok(None) };
+    let Some(address) = dev.store.postgres()? else { return Ok(None) };
     let other = dev.sites.other()?;
     let state = usable(dev, &address, other.as_ref()).await;
     let clock_fault = match &state {
@@ -222,7 +225,7 @@ fn ports(dev: &Dev) -> Vec<Port> {
         Some(("--http-port", dev.ip, http, http_is_chosen)),
         dev.ui().map(|(ip, port, is_chosen)| ("--ui-port", ip, port, is_chosen)),
         dev.metrics_port().map(|port| ("--metrics-port", dev.ip, port, true)),
-        dev.postgres.is_set().then_some(("--cluster-port", dev.ip, cluster, cluster_is_chosen)),
+        dev.store.is_set().then_some(("--cluster-port", dev.ip, cluster, cluster_is_chosen)),
     ];
     let port = |(flag, ip, port, is_chosen): (_, IpAddr, u16, _)| {
         let address = SocketAddr::new(ip, port);

@@ -1,12 +1,13 @@
 //! `steadfast doctor`: would a server start here, and is the one that runs well? It changes nothing.
 //!
 //! `facts` and `ask` gather the facts, and `rules` decides what they mean. `database` has the rules for PostgreSQL,
-//! and `cold` checks the buckets.
+//! `keyspace` checks Cassandra, and `cold` the buckets.
 
 mod ask;
 mod cold;
 mod database;
 mod facts;
+mod keyspace;
 mod rules;
 
 use std::fmt::Write;

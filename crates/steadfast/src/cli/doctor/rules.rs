@@ -37,12 +37,13 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
     };
     let mut found = Vec::new();
     match (&facts.file, running, &facts.postgres) {
+        _ if !facts.keyspace.is_empty() => found.extend_from_slice(&facts.keyspace),
         (.., Err(error)) => {
             found.push(Finding::urgent(format!("{error}."), "No server starts with this URL."))
         }
         (.., Ok(Some(named))) => found.extend(database::findings(named)),
         (Some(file), ..) => found.extend(data_file(file, facts)),
-        (None, Some(server), _) if server.database.starts_with("postgres://") => {
+        (None, Some(server), _) if server.database.contains("://") => {
             let text =
                 format!("The data is in {}. With --store, doctor checks it.", server.database);
             found.push(Finding::fine(text));
@@ -382,6 +383,7 @@ mod tests {
         Facts {
             now: NOW,
             postgres: Ok(None),
+            keyspace: Vec::new(),
             file: Some(DataFile {
                 path: "/app.db".into(),
                 is_of_server: false,

@@ -35,7 +35,7 @@ pub(super) async fn lost(asked: &site::Lost, style: Style) -> Result<ExitCode> {
         CommandError::Usage("--store must name the database of the site that is active now");
     let no_old =
         CommandError::Usage("--old must name the database of the site that was active before");
-    let new = asked.store.address()?.ok_or(no_new)?;
+    let new = asked.store.postgres()?.ok_or(no_new)?;
     let old = match &asked.old {
         Some(url) => postgres_address("--old", url.expose())?,
         None => asked.sites.other()?.ok_or(no_old)?,
