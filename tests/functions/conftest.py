@@ -1,19 +1,54 @@
+import os
+import re
 import signal
+from contextlib import ExitStack
 from types import SimpleNamespace
 
+import http_api
 import pytest
+from members import patiently
 from own_server import Server
 from scripted_site import Site
+from serve import CASSANDRA, nodes_on_cassandra
 from shop import ADMIN_KEY, Shop
 
 
 def pytest_addoption(parser):
-    parser.addoption("--three-nodes", action="store_true", help="each test gets three nodes on PostgreSQL in place of one server")
+    meaning = "each test gets three nodes in place of one server: on PostgreSQL, or on the replicas of `tests/run --cassandra`"
+    parser.addoption("--three-nodes", action="store_true", help=meaning)
 
 
 def flags(is_guarded):
     access = {"--auth": True, "--admin-key": ADMIN_KEY, "--admin-password": ADMIN_KEY[::-1]} if is_guarded else {}
     return {"--dynamic-config-value": "functions.eventChainMax=5", **access}
+
+
+class CassandraCluster(ExitStack):
+    """What a shop needs of `members.Cluster`, on a new keyspace."""
+
+    def __init__(self, folder):
+        super().__init__()
+        self.folder, self.nodes = folder, []
+
+    def start(self, count, options):
+        self.nodes = self.enter_context(nodes_on_cassandra(os.environ[CASSANDRA], self.folder, count, options))
+        self.await_shares(*((64 + index) // count for index in range(count)))
+        return self.nodes
+
+    def await_shares(self, *wanted):
+        def share(node):
+            reply = http_api.request("GET", "/metrics", headers={"Authorization": f"Bearer {ADMIN_KEY}"}, address=node.http_address)
+            found = re.search(r"^numshards_gauge.* (\d+)$", reply.text, re.MULTILINE)
+            assert found, reply.text
+            return int(found[1])
+
+        patiently(lambda: sorted(map(share, self.nodes)) == list(wanted))
+
+
+@pytest.fixture
+def cassandra_cluster(tmp_path):
+    with CassandraCluster(tmp_path) as cluster:
+        yield cluster
 
 
 class ClusterShop(Shop):
@@ -47,7 +82,8 @@ class OwnShop(Shop):
 
 def open_shop(request, folder, is_guarded):
     if request.config.getoption("--three-nodes"):
-        shop = ClusterShop(request.getfixturevalue("cluster"), folder, is_guarded)
+        cluster = request.getfixturevalue("cassandra_cluster" if os.environ.get(CASSANDRA) else "cluster")
+        shop = ClusterShop(cluster, folder, is_guarded)
     else:
         shop = OwnShop(folder, is_guarded)
     yield shop
