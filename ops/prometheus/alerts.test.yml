@@ -697,6 +697,60 @@ tests:
         eval_time: 20m
         exp_samples: []
 
+  - name: a Cassandra host is away for longer than a restart
+    interval: 1m
+    input_series:
+      - series: 'steadfast_database_hosts_down{job="bad", instance="a"}'
+        values: '0x4 1x10 0x10'
+      - series: 'steadfast_database_hosts_down{job="good", instance="b"}'
+        values: '0x7 1x3 0x14'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SteadfastDatabaseHostDown", alertstate="firing"})
+        eval_time: 9m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastDatabaseHostDown", alertstate="firing"})
+        eval_time: 11m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+      - expr: count by (job) (ALERTS{alertname="SteadfastDatabaseHostDown", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []
+
+  - name: a Cassandra host comes back with a periodic commit log
+    interval: 1m
+    input_series:
+      - series: 'steadfast_database_hosts_unsafe{job="bad", instance="a"}'
+        values: '0x4 1x10 0x10'
+      - series: 'steadfast_database_hosts_unsafe{job="good", instance="b"}'
+        values: '0x26'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SteadfastDatabaseHostUnsafe", alertstate="firing"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastDatabaseHostUnsafe", alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+      - expr: count by (job) (ALERTS{alertname="SteadfastDatabaseHostUnsafe", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []
+
+  - name: checkpoints fail for longer than a short outage
+    interval: 1m
+    input_series:
+      - series: 'steadfast_cassandra_checkpoints_failed_total{job="bad", instance="a"}'
+        values: '0x4 1+1x15 16x15'
+      - series: 'steadfast_cassandra_checkpoints_failed_total{job="good", instance="b"}'
+        values: '0x11 20 40x22'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SteadfastCheckpointsFailing", alertstate="firing"})
+        eval_time: 14m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastCheckpointsFailing", alertstate="firing"})
+        eval_time: 16m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+      - expr: count by (job) (ALERTS{alertname="SteadfastCheckpointsFailing", alertstate="firing"})
+        eval_time: 30m
+        exp_samples: []
+
   - name: a standby is away for longer than a restart
     interval: 1m
     input_series:

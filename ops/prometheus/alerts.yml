@@ -275,6 +275,36 @@ groups:
           description: It is {{ $value | humanizeDuration }} behind. A failover to it would take long, or lose work.
           runbook_url: http://localhost:8233/runbooks/failing-node
 
+      - alert: SteadfastDatabaseHostDown
+        expr: max by (job) (steadfast_database_hosts_down) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A Cassandra host of {{ $labels.job }} does not answer
+          description: Work goes on while two of three replicas answer. Start the host again, or replace it, before a second one fails.
+          runbook_url: http://localhost:8233/runbooks/failing-node
+
+      - alert: SteadfastDatabaseHostUnsafe
+        expr: max by (job) (steadfast_database_hosts_unsafe) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A Cassandra host of {{ $labels.job }} acknowledges writes before they are on disk
+          description: A power failure may lose acknowledged work, and no node starts. The page Nodes names the host and the setting.
+          runbook_url: http://localhost:8233/runbooks/failing-node
+
+      - alert: SteadfastCheckpointsFailing
+        expr: increase(steadfast_cassandra_checkpoints_failed_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Checkpoints of {{ $labels.instance }} keep failing
+          description: No commit is lost, but the node keeps commits in memory until a checkpoint succeeds. Its log has the cause.
+          runbook_url: http://localhost:8233/runbooks/failing-node
+
   # Give the nodes of both sites the same job.
   - name: steadfast-sites
     rules:

@@ -512,6 +512,8 @@ def test_prometheus_has_data_for_the_dashboard_and_the_rules(server, tmp_path):
         names.remove("tls_certificate_expiry_timestamp_seconds")
         # Only a cluster with two sites has these: see test_runbook_lost_site.py.
         names = {name for name in names if not name.startswith("steadfast_site_")}
+        # Only a cluster on Cassandra has these: see tests/deploy/test_chart.py.
+        names = {name for name in names if not name.startswith(("steadfast_database_hosts", "steadfast_cassandra_"))}
         # Only a database that grows, and a server with a cold store, have these: see test_storage.py.
         names = {name for name in names - {"steadfast_disk_full_in_seconds"} if not name.startswith("steadfast_cold_")}
         queries = [query for query in queries if "steadfast_cold_" not in query]
