@@ -34,6 +34,8 @@ EVERYTHING = {
     "extraVolumes": [{"name": "ca", "secret": {"secretName": "ca"}}],
     "extraVolumeMounts": [{"name": "ca", "mountPath": "/ca"}],
 }
+ON_CASSANDRA = {"store": "cassandra", "cassandra": {"passwordSecret": "login", "filesSecret": "files", "clusterName": "ring"}}
+EVERYTHING_ON_CASSANDRA = EVERYTHING | ON_CASSANDRA | {"site": {}, "coldStore": {}}
 
 
 def template(values):
@@ -80,7 +82,11 @@ class Pod(Process):
     def _value(self, variable, earlier):
         source = variable.get("valueFrom", {})
         if key := source.get("secretKeyRef"):
-            return self.secrets[key["name"]][key["key"]]
+            value = self.secrets[key["name"]][key["key"]]
+            # The parameters of a URL may name files.
+            for path, place in self.mounts.items():
+                value = value.replace(f"={path}/", f"={place}/")
+            return value
         if field := source.get("fieldRef"):
             return {"status.podIP": self.ip}[field["fieldPath"]]
         value = re.sub(r"\$\((\w+)\)", lambda name: earlier[name[1]], variable["value"])

@@ -1,14 +1,17 @@
 """The Helm chart: what it renders, and whether the server runs with that."""
 
 import http.client
+import re
 import socket
 import tomllib
 from contextlib import ExitStack, closing
 
 import kubernetes_validate
 import pytest
+from cassandra_ring import Ring
+from cassandra_settings import PASSWORDS
 from certificates import authority
-from kubelet import CHART, EVERYTHING, Pod, render, template
+from kubelet import CHART, EVERYTHING, EVERYTHING_ON_CASSANDRA, ON_CASSANDRA, Pod, render, template
 from programs import ADMIN_KEY, ADMIN_PASSWORD, ROOT, get, passes, steadfast, tool
 
 DEPLOYMENT = "Deployment/jobs-steadfast"
@@ -25,7 +28,7 @@ def test_the_chart_passes_lint_and_has_the_servers_version():
     assert container["image"] == f"steadfast:{version}"
 
 
-@pytest.mark.parametrize("values", [{}, EVERYTHING, {"store": "sqlite", "auth": {"enabled": False}}])
+@pytest.mark.parametrize("values", [{}, EVERYTHING, EVERYTHING_ON_CASSANDRA, {"store": "sqlite", "auth": {"enabled": False}}])
 def test_objects_fit_the_schemas_of_kubernetes_and_each_other(values):
     objects = render(values)
     server = objects[DEPLOYMENT]["spec"]["template"]
@@ -94,6 +97,11 @@ def test_the_servers_and_the_migration_get_the_cold_store():
         ({"tls": {"clientCaKey": "ca.crt"}}, "needs tls.existingSecret"),
         ({"site": {"otherSecret": "east"}}, "need site.name"),
         ({"store": "sqlite", "site": {"name": "west"}}, "site.name needs store: postgres"),
+        ({"store": "cassandra", "site": {"name": "west"}}, "site.name needs store: postgres"),
+        ({"store": "cassandra", "coldStore": {"urls": ["s3://a/b"]}}, "has no cold store"),
+        ({"store": "cassandra", "config": {"cold-store": ["s3://a/b"]}}, "has no cold store"),
+        ({"store": "cassandra", "cassandra": None}, "--reset-then-reuse-values"),
+        ({"store": "cassandra", "cassandra": {"migrate": None}}, "migrate"),
         ({"coldStore": {"urls": ["histories"]}}, "coldStore"),
         ({"config": {"port": 1}}, "config.port: the chart sets this itself"),
         ({"config": {"alert-webhook": "https://a"}}, "set STEADFAST_ALERT_WEBHOOK from a Secret"),
@@ -138,6 +146,53 @@ def test_the_migration_and_the_replicas_run_on_postgresql(postgres, tmp_path):
         assert not any(secret in pod.output() for pod in pods for secret in (ADMIN_KEY, ADMIN_PASSWORD))
 
 
+def test_on_cassandra_one_migration_runs_before_a_cluster():
+    objects = render(EVERYTHING_ON_CASSANDRA)
+    assert objects[JOB]["metadata"]["annotations"]["helm.sh/hook"] == "pre-install,pre-upgrade"
+    assert objects[JOB]["spec"]["podReplacementPolicy"] == "Failed"
+    assert objects.keys() == render(EVERYTHING | {"site": {}}).keys()
+    for owner in (DEPLOYMENT, JOB):
+        pod = objects[owner]["spec"]["template"]["spec"]
+        for volumes in (pod["volumes"], pod["containers"][0]["volumeMounts"]):
+            assert {"cassandra-files", "ca"} <= {it["name"] for it in volumes}
+    assert JOB not in render({"store": "cassandra", "cassandra": {"migrate": False}})
+
+
+@pytest.mark.parametrize("store", ["postgres", "sqlite"])
+def test_other_stores_ignore_the_values_for_cassandra(store):
+    assert render(ON_CASSANDRA | {"store": store}) == render({"store": store})
+
+
+@pytest.mark.timeout(900)
+def test_the_migration_and_the_replicas_run_on_cassandra_with_a_password_and_mutual_tls(tmp_path):
+    if "built without Cassandra" in steadfast("migrate", "--store", "cassandra://a@127.0.0.1/a?password_file=none", cwd=tmp_path).stderr:
+        pytest.skip("the program lacks the feature `cassandra`")
+    ca = authority(tmp_path, "ca")
+    hosts, client = ca.issue("hosts", "IP:127.0.0.1"), ca.issue("client", "DNS:client")
+    files = {"sslrootcert": ca.cert, "sslcert": client.cert, "sslkey": client.key}
+    parameters = "&".join(f"{name}=/etc/steadfast/cassandra/{name}" for name in files)
+    objects = render(ON_OWN_IP | ON_CASSANDRA)
+    with Ring(settings=PASSWORDS, tls=hosts, client_ca=ca.cert) as ring, ExitStack() as running:
+        secrets = ADMIN | {
+            "steadfast-cassandra": {"url": f"cassandra://cassandra@{ring.addresses()}/jobs?sslmode=verify-ca&{parameters}"},
+            "login": {"password": "cassandra"},
+            "files": {name: file.read_text() for name, file in files.items()},
+        }
+        with Pod(objects, JOB, secrets, tmp_path) as job:
+            assert job.child.wait() == 0 and "created the tables" in job.output(), job.output()
+        pods = [running.enter_context(Pod(objects, DEPLOYMENT, secrets, tmp_path)) for _ in range(objects[DEPLOYMENT]["spec"]["replicas"])]
+        for pod in pods:
+            pod.wait_until_ready()
+            pod.wait_until(lambda: get(pod.ip, pod.port("http"), "/api/v1/namespaces/default", key=ADMIN_KEY) == 200)
+        watched = set(re.findall(r"steadfast_(?:database_hosts|cassandra)_\w+", (ROOT / "ops/prometheus/alerts.yml").read_text()))
+        with closing(http.client.HTTPConnection(pods[0].ip, pods[0].port("metrics"))) as scraper:
+            scraper.request("GET", "/metrics")
+            assert watched and watched <= set(scraper.getresponse().read().decode().split())
+        with Pod(objects, JOB, secrets, tmp_path) as upgrade:
+            assert upgrade.child.wait() == 0 and "already" in upgrade.output(), upgrade.output()
+        assert pods[0].delete() == 0
+
+
 def test_probes_and_metrics_work_with_mutual_tls_on_sqlite(tmp_path):
     ca = authority(tmp_path, "ca")
     server = ca.issue("server", "DNS:jobs-steadfast.shop.svc")
@@ -180,7 +235,7 @@ def test_all_pods_get_the_metadata_and_the_migration_can_leave_a_mesh(field):
 
 def test_an_upgrade_may_reuse_values_that_lack_the_newer_ones():
     postgres = dict.fromkeys(["migratePodLabels", "migratePodAnnotations"])
-    values = {"sidecars": None, "initContainers": None, "postgres": postgres}
+    values = {"sidecars": None, "initContainers": None, "cassandra": None, "postgres": postgres}
     ui = {"enabled": True, "host": "jobs.example.com"}
     assert render(values | {"ingress": {"ui": ui | {"path": None}}}) == render({"ingress": {"ui": ui}})
 

@@ -6,7 +6,7 @@ import secrets
 import pytest
 import yaml
 from certificates import authority
-from kubelet import CHART, EVERYTHING, render, template
+from kubelet import CHART, EVERYTHING, EVERYTHING_ON_CASSANDRA, render, template
 from own_server import free_port
 from process import Process
 from programs import ROOT, get, passes, tool
@@ -15,6 +15,7 @@ MANUAL = (ROOT / "docs/operate/deployment.md").read_text().split("\n## Kubernete
 VARIANTS = {
     "defaults": {},
     "sqlite": {"store": "sqlite"},
+    "cassandra": EVERYTHING_ON_CASSANDRA,
     "waiting-site": EVERYTHING,
     "working-site": EVERYTHING | {"site": {"name": "east"}},
     "manual": yaml.safe_load("".join(re.findall(r"```yaml\n(.*?)```", MANUAL, re.DOTALL))),

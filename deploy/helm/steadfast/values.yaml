@@ -8,7 +8,7 @@ image:
 imagePullSecrets: []
 fullnameOverride: ""
 
-# postgres: a cluster. sqlite: one replica with a volume, which is away during each update.
+# postgres or cassandra: a cluster. sqlite: one replica with a volume, which is away during each update.
 store: postgres
 replicaCount: 3
 
@@ -22,6 +22,24 @@ postgres:
   migrate: true
   migrateDeadlineSeconds: 1800
   # For the migration's pod, over podLabels and podAnnotations. For example, sidecar.istio.io/inject: "false".
+  migratePodLabels: {}
+  migratePodAnnotations: {}
+
+# For store: cassandra (docs/operate/cassandra.md), which has no second site and no cold store.
+cassandra:
+  # This key of this Secret has the URL: cassandra://USER@HOST,HOST,HOST/KEYSPACE
+  existingSecret: steadfast-cassandra
+  urlKey: url
+  # This key of this Secret becomes CASSANDRA_PASSWORD. It may be the Secret above.
+  passwordSecret: ""
+  passwordKey: password
+  # The keys of this Secret become files, for the URL's sslrootcert, sslcert, sslkey and password_file:
+  # ?sslrootcert=/etc/steadfast/cassandra/ca.crt
+  filesSecret: ""
+  # These work as under postgres. A node creates no tables, so with migrate: false, run `steadfast migrate` yourself first.
+  clusterName: ""
+  migrate: true
+  migrateDeadlineSeconds: 1800
   migratePodLabels: {}
   migratePodAnnotations: {}
 

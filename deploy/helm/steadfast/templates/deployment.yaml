@@ -1,4 +1,5 @@
-{{- $isCluster := eq .Values.store "postgres" -}}
+{{- $isCluster := ne .Values.store "sqlite" -}}
+{{- $database := include "steadfast.database" . | fromYaml -}}
 {{- $scheme := include "steadfast.scheme" . | upper -}}
 {{- if and .Values.tls.clientCaKey (not .Values.tls.existingSecret) -}}
 {{- fail "tls.clientCaKey needs tls.existingSecret" -}}
@@ -7,8 +8,12 @@
 {{- if and (or $site.otherSecret $site.waits) (not $site.name) -}}
 {{- fail "site.otherSecret and site.waits need site.name" -}}
 {{- end -}}
-{{- if and $site.name (not $isCluster) -}}
+{{- if and $site.name (ne .Values.store "postgres") -}}
 {{- fail "site.name needs store: postgres" -}}
+{{- end -}}
+{{- $coldStore := or (.Values.coldStore | default dict).urls (get (.Values.config | default dict) "cold-store") -}}
+{{- if and $coldStore (eq .Values.store "cassandra") -}}
+{{- fail "store: cassandra has no cold store; remove coldStore.urls and config.cold-store" -}}
 {{- end -}}
 apiVersion: apps/v1
 kind: Deployment
@@ -93,16 +98,14 @@ spec:
             - name: STEADFAST_METRICS_PORT
               value: "9233"
             {{- if $isCluster }}
-            {{- with .Values.postgres }}
-            {{- include "steadfast.secretVariable" (list "STEADFAST_STORE" .existingSecret .urlKey) | nindent 12 }}
+            {{- include "steadfast.databaseVariables" . | nindent 12 }}
             - name: STEADFAST_CLUSTER_PORT
               value: "7253"
             - name: STEADFAST_CLUSTER_ADDRESS
               value: $(POD_IP)
-            {{- with .clusterName }}
+            {{- with $database.clusterName }}
             - name: STEADFAST_CLUSTER_NAME
               value: {{ quote . }}
-            {{- end }}
             {{- end }}
             {{- with $site.name }}
             - name: STEADFAST_SITE
@@ -184,8 +187,8 @@ spec:
             {{- if not $isCluster }}
             - {name: data, mountPath: /data}
             {{- end }}
-            {{- with .Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
+            {{- with include "steadfast.sharedVolumeMounts" . | trim }}
+            {{- . | nindent 12 }}
             {{- end }}
           {{- if not $isCluster }}
           # SQLite's temporary files go here, because no other folder is writable.
@@ -206,6 +209,6 @@ spec:
           persistentVolumeClaim:
             claimName: {{ .Values.sqlite.existingClaim | default (include "steadfast.fullname" .) }}
         {{- end }}
-        {{- with .Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
+        {{- with include "steadfast.sharedVolumes" . | trim }}
+        {{- . | nindent 8 }}
         {{- end }}

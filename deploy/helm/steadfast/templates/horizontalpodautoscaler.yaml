@@ -1,7 +1,7 @@
 {{- with .Values.autoscaling }}
 {{- if .enabled }}
-{{- if ne $.Values.store "postgres" }}
-{{- fail "autoscaling needs store: postgres, because only one process can use a SQLite file" }}
+{{- if eq $.Values.store "sqlite" }}
+{{- fail "autoscaling needs store: postgres or cassandra, because only one process can use a SQLite file" }}
 {{- else if gt (int .minReplicas) (int .maxReplicas) }}
 {{- fail "autoscaling.minReplicas is above autoscaling.maxReplicas" }}
 {{- end }}

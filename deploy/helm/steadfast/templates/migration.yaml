@@ -1,4 +1,5 @@
-{{- if and (eq .Values.store "postgres") .Values.postgres.migrate (not (.Values.site | default dict).waits) }}
+{{- $database := include "steadfast.database" . | fromYaml -}}
+{{- if and $database.migrate (not (.Values.site | default dict).waits) }}
 # Helm runs this before it creates anything else, so the Job cannot use the ConfigMap.
 apiVersion: batch/v1
 kind: Job
@@ -13,12 +14,16 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 2
-  activeDeadlineSeconds: {{ .Values.postgres.migrateDeadlineSeconds | int }}
+  {{- if eq .Values.store "cassandra" }}
+  # Only one migration may run at a time, so a new pod waits until an evicted one has ended.
+  podReplacementPolicy: Failed
+  {{- end }}
+  activeDeadlineSeconds: {{ $database.migrateDeadlineSeconds | int }}
   template:
     metadata:
       labels:
-        {{- include "steadfast.podLabels" (list . "migration" .Values.postgres.migratePodLabels) | nindent 8 }}
-      {{- with mergeOverwrite (dict) (.Values.podAnnotations | default dict) (.Values.postgres.migratePodAnnotations | default dict) }}
+        {{- include "steadfast.podLabels" (list . "migration" $database.migratePodLabels) | nindent 8 }}
+      {{- with mergeOverwrite (dict) (.Values.podAnnotations | default dict) ($database.migratePodAnnotations | default dict) }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -30,19 +35,19 @@ spec:
           {{- include "steadfast.container" . | nindent 10 }}
           args: [migrate]
           env:
-            {{- include "steadfast.secretVariable" (list "STEADFAST_STORE" .Values.postgres.existingSecret .Values.postgres.urlKey) | nindent 12 }}
+            {{- include "steadfast.databaseVariables" . | nindent 12 }}
             {{- with include "steadfast.coldStoreVariable" . }}
             {{- . | nindent 12 }}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-          {{- with .Values.extraVolumeMounts }}
+          {{- with include "steadfast.sharedVolumeMounts" . | trim }}
           volumeMounts:
-            {{- toYaml . | nindent 12 }}
+            {{- . | nindent 12 }}
           {{- end }}
-      {{- with .Values.extraVolumes }}
+      {{- with include "steadfast.sharedVolumes" . | trim }}
       volumes:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
       {{- end }}
 {{- end }}

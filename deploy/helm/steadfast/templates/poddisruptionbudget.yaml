@@ -1,4 +1,4 @@
-{{- if and (eq .Values.store "postgres") .Values.podDisruptionBudget.enabled }}
+{{- if and (ne .Values.store "sqlite") .Values.podDisruptionBudget.enabled }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
