@@ -16,7 +16,7 @@ FROM toolchain AS release
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/source/target \
-    cargo build --locked --profile dist --package steadfast --target "$(uname -m)-unknown-linux-musl" \
+    cargo build --locked --profile dist --package steadfast --features cassandra --target "$(uname -m)-unknown-linux-musl" \
     && cp "target/$(uname -m)-unknown-linux-musl/dist/steadfast" /out/
 
 FROM toolchain AS trained

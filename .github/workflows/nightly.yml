@@ -81,7 +81,7 @@ jobs:
         with:
           python-version: "3.13"
       - run: rustup toolchain install $env:RUSTUP_TOOLCHAIN --profile minimal
-      - run: cargo build --locked --package steadfast
+      - run: cargo build --locked --package steadfast --features cassandra
       - run: Add-Content $env:GITHUB_PATH "$PWD\target\debug"
       # The project of the small SDK has files that are behind symbolic links in the repository.
       - name: Run the first workflows, and their tests

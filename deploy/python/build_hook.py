@@ -33,8 +33,9 @@ def compile_server(root: str) -> str:
     """Returns the path of the program, which depends on the user's settings for cargo."""
     if not shutil.which("cargo"):
         sys.exit("Rust is needed to build steadfast-server from its source: install it from https://rustup.rs, or install a wheel.")
-    command = ["cargo", "build", "--locked", "--release", "--package", "steadfast", "--message-format", "json-render-diagnostics"]
-    environment = {**os.environ, "MACOSX_DEPLOYMENT_TARGET": "11.0"}
+    command = ["cargo", "build", "--locked", "--release", "--package", "steadfast", "--features", "cassandra"]
+    command += ["--message-format", "json-render-diagnostics"]
+    environment = {**os.environ, "MACOSX_DEPLOYMENT_TARGET": "11.0", "AWS_LC_SYS_USE_SYSTEM": "0"}
     build = subprocess.run(command, cwd=root, env=environment, stdout=subprocess.PIPE, encoding="utf-8", check=False)
     if build.returncode != 0:
         sys.exit("cargo could not build the server: see its errors above.")

@@ -5,6 +5,7 @@ import subprocess
 import tarfile
 import tomllib
 
+import pytest
 import yaml
 from packaging.requirements import Requirement
 from programs import ROOT, passes, tool
@@ -63,6 +64,11 @@ def test_all_releases_use_one_compiler_that_is_new_enough():
     workflow = (ROOT / ".github/workflows/release.yml").read_text()
     assert set(re.findall(r'RUSTUP_TOOLCHAIN: "1\.(\d+)"', workflow)) == {image}
     assert int(image) >= int(WORKSPACE["package"]["rust-version"].split(".")[1])
+
+
+@pytest.mark.parametrize("builder", ["Dockerfile", "xtask/src/dist/mod.rs", "bench/build-trained", "deploy/python/build_hook.py"])
+def test_each_build_for_users_has_cassandra(builder):
+    assert re.search(r"--features\W+cassandra", (ROOT / builder).read_text())
 
 
 def test_an_archive_has_the_program_and_the_unit(tmp_path):

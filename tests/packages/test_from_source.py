@@ -47,7 +47,7 @@ def bullmq_package(tmp_path_factory):
 
 
 def test_cargo_installs_from_git(user, app):
-    build("cargo", "install", "--locked", "--git", ROOT.as_uri(), "--root", user.home, "steadfast", cwd=user.folder)
+    build("cargo", "install", "--locked", "--features=cassandra", "--git", ROOT.as_uri(), "--root", user.home, "steadfast", cwd=user.folder)
     is_as_good_as_a_build_in_the_checkout(user, app, user.home / "bin/steadfast")
 
 

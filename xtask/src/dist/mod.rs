@@ -54,6 +54,8 @@ fn build(target: &Target) -> Result<PathBuf, String> {
     let folder = root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or("target".into()));
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["build", "--locked", "--profile", "dist", "--package", "steadfast"]);
+    // Otherwise aws-lc-sys links a library that it finds on this machine, and that users lack.
+    cargo.args(["--features", "cassandra"]).env("AWS_LC_SYS_USE_SYSTEM", "0");
     cargo.args(["--target", &target.to_string(), "--target-dir"]).arg(&folder);
     // The wheel's tag names this version.
     cargo.env("MACOSX_DEPLOYMENT_TARGET", "11.0").current_dir(root());
