@@ -5,6 +5,8 @@ use std::io;
 use proto::Request;
 use tonic::Status;
 
+use crate::kill_loop::chaos::Fault;
+
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The server program does not exist.
@@ -36,6 +38,15 @@ pub enum Error {
     /// The PostgreSQL database cannot be opened.
     #[error("--store: {0}")]
     Postgres(String),
+    /// The keyspace cannot be opened.
+    #[error(transparent)]
+    Cassandra(#[from] cassandra::CassandraError),
+    /// The replicas of `tests/run --cassandra` are missing, or have refused a command.
+    #[error("--cassandra: {0}")]
+    Ring(String),
+    /// The fault belongs to another database.
+    #[error("--faults: {0:?} does not exist with this database")]
+    NoSuchFault(Fault),
     /// The store cannot be read.
     #[error(transparent)]
     Store(#[from] store::StoreError),

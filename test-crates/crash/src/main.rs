@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use steadfast_crash::Error;
-use steadfast_crash::kill_loop::chaos::{self, Fault, hand_overs};
+use steadfast_crash::kill_loop::chaos::{self, Fault, hand_overs, on_cassandra};
 use steadfast_crash::kill_loop::{self, Options, Report};
 use steadfast_crash::power::{Exposure, Syncs};
 
@@ -56,7 +56,11 @@ struct Arguments {
     /// Start PostgreSQL and three nodes instead, and disturb them for this long. Each kind of fault happens at least once.
     #[arg(long, value_name = "SECONDS", conflicts_with_all = ["store", "kills", "check_every"])]
     chaos: Option<u64>,
-    /// The kinds of faults in the cluster. The default is all of them.
+    /// Use the replicas of `tests/run --cassandra` in place of PostgreSQL. This program and the server need the feature
+    /// `steadfast/cassandra`.
+    #[arg(long, requires = "chaos")]
+    cassandra: bool,
+    /// The kinds of faults in the cluster. The default is all that exist with its database.
     #[arg(long, requires = "chaos", value_delimiter = ',')]
     faults: Vec<Fault>,
     /// Put no load on the cluster. An idle node has a longer lease, so others replace it later.
@@ -165,7 +169,11 @@ async fn disturb(arguments: &Arguments, options: &Options) -> Result<Report, Err
         return kill_loop::run(options).await;
     };
     let plan = chaos::Plan { duration, faults: arguments.faults.clone(), is_idle: arguments.idle };
-    let (report, pauses) = chaos::run(options, &plan).await?;
+    let (report, pauses) = if arguments.cassandra {
+        on_cassandra::run(options, &plan, say).await?
+    } else {
+        chaos::run(options, &plan).await?
+    };
     say(&pauses.to_string());
     Ok(report)
 }

@@ -88,8 +88,8 @@ impl Start {
         Ok(Self::of(["dev", "--headless", "--db-filename"])?.with([database]))
     }
 
-    /// Starts on the PostgreSQL database with this URL.
-    pub fn on_postgres(url: &str) -> Result<Self, Error> {
+    /// Starts on the database or the keyspace with this URL.
+    pub fn on_store(url: &str) -> Result<Self, Error> {
         Self::of(["start", "--headless", "--store"]).map(|start| start.with([url]))
     }
 

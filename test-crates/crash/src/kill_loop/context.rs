@@ -63,11 +63,11 @@ pub(super) struct Context {
     rest: Duration,
     pub(super) summary: Summary,
     pub(super) seed: u64,
-    pub(super) uses_postgres: bool,
+    pub(super) has_remote_store: bool,
 }
 
 impl Context {
-    pub(super) fn new(seed: u64, rest: Duration, uses_postgres: bool) -> Arc<Self> {
+    pub(super) fn new(seed: u64, rest: Duration, has_remote_store: bool) -> Arc<Self> {
         Arc::new(Self {
             servers: watch::Sender::default(),
             turn: AtomicUsize::new(0),
@@ -75,7 +75,7 @@ impl Context {
             rest,
             summary: Summary::default(),
             seed,
-            uses_postgres,
+            has_remote_store,
         })
     }
 

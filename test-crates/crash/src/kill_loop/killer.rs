@@ -20,8 +20,7 @@ const GRACE: Duration = Duration::from_secs(60);
 
 pub async fn run(options: &Options) -> Result<Report, Error> {
     let database = options.folder.join("steadfast.db");
-    let start =
-        options.postgres.as_deref().map_or_else(|| Start::on(&database), Start::on_postgres);
+    let start = options.postgres.as_deref().map_or_else(|| Start::on(&database), Start::on_store);
     let start = start?.on_free_ports().with(load::arguments());
     let disk = options.power_failures.map(|syncs| Disk::new(&database, syncs, options.seed));
     let mut disk = disk.transpose()?;
@@ -197,12 +196,12 @@ async fn await_stop(context: &Context, mut server: Server) -> Result<(), Error> 
     Ok(())
 }
 
-/// Each panic and each error is a finding, except those of a node that has lost PostgreSQL. On a busy machine, that needs no fault.
+/// Each panic and each error is a finding, except those of a node that has lost its database. On a busy machine, that needs no fault.
 pub(super) fn check_log(context: &Context, log: &str) {
     for line in log.lines().filter(|line| line.contains("panicked") || line.contains("ERROR")) {
         if line.contains("this node starts again, because other nodes") {
             context.summary.count("new starts of fenced nodes");
-        } else if !(context.uses_postgres && is_outage(line)) {
+        } else if !(context.has_remote_store && is_outage(line)) {
             context.summary.finding(format!("the server logged: {line}"));
         }
     }
@@ -239,7 +238,7 @@ pub(super) async fn check_postgres(context: &Context, url: &str) -> Result<u64, 
     Ok(note_problems(context, stored_data::check_store(&store).await?))
 }
 
-fn note_problems(context: &Context, found: stored_data::Found) -> u64 {
+pub(super) fn note_problems(context: &Context, found: stored_data::Found) -> u64 {
     for problem in found.problems {
         context.summary.finding(format!("stored data: {problem}"));
     }

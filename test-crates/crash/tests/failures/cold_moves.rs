@@ -37,7 +37,7 @@ async fn a_kill_at_any_step_of_a_pack_loses_nothing_on_sqlite() {
 #[ignore = "needs PostgreSQL"]
 async fn a_kill_at_any_step_of_a_pack_loses_nothing_on_postgres() {
     let postgres = Postgres::start();
-    kill_at_each_step(Start::on_postgres(&postgres.url()).unwrap(), Database::Postgres(postgres))
+    kill_at_each_step(Start::on_store(&postgres.url()).unwrap(), Database::Postgres(postgres))
         .await;
 }
 

@@ -18,7 +18,7 @@ async fn a_wrong_address_is_named_without_its_password() {
         ),
         ("postgres://me:secret@127.0.0.1/app?sslmode=yes", "--store: sslmode is"),
     ] {
-        let start = Start::on_postgres(url).unwrap().on_free_ports().with(["--log-config"]);
+        let start = Start::on_store(url).unwrap().on_free_ports().with(["--log-config"]);
         let (status, stderr) = start.refuse().await.unwrap();
         assert_eq!(status.code(), Some(1));
         assert!(stderr.contains(words) && !stderr.contains(":secret"), "{stderr}");
@@ -29,7 +29,7 @@ async fn a_wrong_address_is_named_without_its_password() {
 #[ignore = "needs PostgreSQL"]
 async fn a_node_that_was_replaced_while_it_slept_joins_again() {
     let postgres = Postgres::start();
-    let start = Start::on_postgres(&postgres.url()).unwrap().on_free_ports();
+    let start = Start::on_store(&postgres.url()).unwrap().on_free_ports();
     let first = start.serve().await.unwrap();
     let started =
         first.client().await.unwrap().call(api::start(QUEUE, "order-1", None)).await.unwrap();

@@ -24,8 +24,8 @@ pub(super) struct Node {
     /// It connects again by itself, and the node keeps its ports.
     pub(super) client: Client,
     pub(super) from_peers: Wire,
-    /// The two hosts of its URL. At first, nothing is behind the second one.
-    to_hosts: [Wire; 2],
+    /// The two hosts of its URL. At first, nothing is behind the second one. Cassandra's driver finds its hosts by itself, so it has none.
+    to_hosts: Vec<Wire>,
     log: PathBuf,
 }
 
@@ -35,14 +35,17 @@ impl Node {
         flags: &[String],
         log: PathBuf,
     ) -> Result<Self, Error> {
-        let wire = async |port| Wire::to(port).await.map_err(Error::io("open a port"));
-        let ports = [(); 3].map(|()| free_port());
-        let from_peers = wire(ports[2]).await?;
         let to_hosts = [wire(database).await?, wire(free_port()).await?];
-        let file = File::create(&log).map_err(Error::io("create a log"))?;
         let [first, second] = to_hosts.each_ref().map(|wire| wire.port);
         let url = format!("postgres://postgres@127.0.0.1:{first},127.0.0.1:{second}/postgres");
-        let start = Start::on_postgres(&url)?.log_to(file.into()).with([
+        Ok(Self { to_hosts: to_hosts.into(), ..Self::on_store(&url, flags, log).await? })
+    }
+
+    pub(super) async fn on_store(url: &str, flags: &[String], log: PathBuf) -> Result<Self, Error> {
+        let ports = [(); 3].map(|()| free_port());
+        let from_peers = wire(ports[2]).await?;
+        let file = File::create(&log).map_err(Error::io("create a log"))?;
+        let start = Start::on_store(url)?.log_to(file.into()).with([
             format!("--port={}", ports[0]),
             format!("--http-port={}", ports[1]),
             format!("--cluster-port={}", ports[2]),
@@ -52,7 +55,12 @@ impl Node {
         let start = start.with(load::arguments()).with(flags);
         let server = start.serve().await?;
         let client = server.client().await?;
-        Ok(Self { start, server, client, from_peers, to_hosts, log })
+        Ok(Self { start, server, client, from_peers, to_hosts: Vec::new(), log })
+    }
+
+    /// Whether this is its name as a member.
+    pub(super) fn has_name(&self, name: &str) -> bool {
+        name.ends_with(&format!(":{})", self.from_peers.port))
     }
 
     pub(super) async fn start_again(&mut self) -> Result<(), Error> {
@@ -75,6 +83,16 @@ impl Node {
         killer::check_log(context, &log);
         Ok(())
     }
+}
+
+async fn wire(port: u16) -> Result<Wire, Error> {
+    Wire::to(port).await.map_err(Error::io("open a port"))
+}
+
+/// The clients of all nodes but this one.
+pub(super) fn clients(nodes: &[Node], without: Option<usize>) -> Vec<Client> {
+    let others = nodes.iter().enumerate().filter(|(number, _)| Some(*number) != without);
+    others.map(|(_, node)| node.client.clone()).collect()
 }
 
 /// Repeats a query until `read` finds what it waits for in the result.
@@ -120,12 +138,6 @@ impl Cluster {
         Ok(Self { nodes, database, host: 0 })
     }
 
-    /// The clients of all nodes but this one.
-    pub(super) fn clients(&self, without: Option<usize>) -> Vec<Client> {
-        let others = self.nodes.iter().enumerate().filter(|(number, _)| Some(*number) != without);
-        others.map(|(_, node)| node.client.clone()).collect()
-    }
-
     /// Waits until each node has a third of the shards.
     pub(super) async fn settle(&self) -> Result<(), Error> {
         await_shares(&self.database, "21\n21\n22").await
@@ -143,9 +155,8 @@ impl Cluster {
             "SELECT name FROM steadfast.executions JOIN steadfast.shards ON shard = slot / 256 \
              JOIN steadfast.nodes ON id = node WHERE workflow_id = '{workflow_id}'"
         );
-        let has = |name: &str, node: &Node| name.ends_with(&format!(":{})", node.from_peers.port));
         until(&self.database, "an owner", &query, |name| {
-            self.nodes.iter().position(|node| has(name, node))
+            self.nodes.iter().position(|node| node.has_name(name))
         })
         .await
     }

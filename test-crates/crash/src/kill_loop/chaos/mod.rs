@@ -4,9 +4,12 @@
 //! - [`cluster`]: the processes. [`wire`]: the network between them.
 //! - [`witness`]: measures how long a fault stops a shard, and looks for stale answers.
 //! - [`hand_overs`]: two sites that hand the work to each other.
+//! - [`on_cassandra`]: the same on the replicas of a [`ring`].
 
 mod cluster;
 pub mod hand_overs;
+pub mod on_cassandra;
+mod ring;
 mod wire;
 mod witness;
 
@@ -20,7 +23,7 @@ use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 use workloads::random::Random;
 
-use self::cluster::Cluster;
+use self::cluster::{Cluster, Node, clients};
 use self::witness::Witness;
 use super::context::Context;
 use super::load::Load;
@@ -50,6 +53,23 @@ pub enum Fault {
     Failover,
     /// The database falls silent, and its synchronous standby is promoted at another address.
     SilentPrimary,
+    /// `kill -9` of a Cassandra replica.
+    KillReplica,
+    /// SIGSTOP of a replica.
+    FreezeReplica,
+    /// A replica loses the other replicas, the nodes, or both.
+    CutReplica,
+    /// One replica is killed, and another one is frozen.
+    NoQuorum,
+}
+
+impl Fault {
+    const OF_NODES: [Self; 5] =
+        [Self::Kill, Self::Freeze, Self::Stop, Self::Unreachable, Self::Split];
+    const OF_POSTGRES: [Self; 4] =
+        [Self::NoDatabase, Self::Restart, Self::Failover, Self::SilentPrimary];
+    const OF_CASSANDRA: [Self; 4] =
+        [Self::KillReplica, Self::FreezeReplica, Self::CutReplica, Self::NoQuorum];
 }
 
 /// What happens to the cluster.
@@ -63,7 +83,20 @@ pub struct Plan {
     pub is_idle: bool,
 }
 
-/// The times from each fault to the first acknowledged change on a shard that it has hit.
+impl Plan {
+    /// The faults of one round.
+    fn kinds(&self, of_database: &[Fault]) -> Result<Vec<Fault>, Error> {
+        let all = [&Fault::OF_NODES, of_database].concat();
+        match self.faults.iter().find(|fault| !all.contains(fault)) {
+            Some(fault) => Err(Error::NoSuchFault(*fault)),
+            None if self.faults.is_empty() => Ok(all),
+            None => Ok(self.faults.clone()),
+        }
+    }
+}
+
+/// The times from each fault to the first acknowledged change on a shard that it has hit. For a fault of replicas, it is the
+/// longest time between two changes.
 #[derive(Debug, Default)]
 pub struct Pauses(BTreeMap<Fault, Vec<Duration>>);
 
@@ -85,17 +118,17 @@ impl fmt::Display for Pauses {
 
 /// Uses the seed, the load, the time between faults and the folder of `options`. The runtime must have several threads.
 pub async fn run(options: &Options, plan: &Plan) -> Result<(Report, Pauses), Error> {
+    let kinds = plan.kinds(&Fault::OF_POSTGRES)?;
     let context = Context::new(options.seed, options.rest, true);
     let cluster = Cluster::start(&options.folder).await?;
-    context.servers.send_replace(cluster.clients(None));
+    context.servers.send_replace(clients(&cluster.nodes, None));
     let load = if plan.is_idle { None } else { Some(Load::start(&context, options).await?) };
     let random = Random::new(options.seed);
     let mut chaos =
         Chaos { context, cluster, random, is_idle: plan.is_idle, life_max: options.life_max };
-    let kinds = if plan.faults.is_empty() { Fault::value_variants() } else { &plan.faults };
     let (began, mut pauses, mut number) = (Instant::now(), Pauses::default(), 0);
     while number == 0 || began.elapsed() < plan.duration {
-        let mut round = kinds.to_vec();
+        let mut round = kinds.clone();
         round.sort_by_cached_key(|_| chaos.random.draw());
         for fault in round {
             number += 1;
@@ -135,32 +168,19 @@ impl Chaos {
         }
         let witness = Witness::start(context, witness).await?;
         // The seed determines the times in this function. There are no conditions to wait for.
-        if self.is_idle {
-            sleep(IDLE_AFTER + Duration::from_millis(random.below(4_000))).await;
-        } else {
-            killer::run_for_a_while(context, random, self.life_max).await;
-        }
+        await_moment(context, random, self.is_idle, self.life_max).await;
         let victim = cluster.owner(&witness.id).await?;
-        let (others, all) = (cluster.clients(Some(victim)), cluster.clients(None));
-        // A balancer soon avoids a node that is dead. One that is only cut off gets calls all the time.
-        if matches!(fault, Fault::Kill | Fault::Freeze) {
-            context.servers.send_replace(others.clone());
-        }
-        let (began, node) = (Instant::now(), &mut cluster.nodes[victim]);
+        let (others, all) = (clients(&cluster.nodes, Some(victim)), clients(&cluster.nodes, None));
+        let began = Instant::now();
         match fault {
-            Fault::Kill => node.server.kill().await?,
-            Fault::Freeze => node.server.pause()?,
-            Fault::Stop => node.server.terminate()?,
-            Fault::Unreachable => node.from_peers.cut(true),
-            Fault::Split => cluster.nodes.iter().for_each(|node| node.from_peers.cut(true)),
-            Fault::NoDatabase => node.cut_from_database(true),
             Fault::Restart => block_in_place(|| cluster.database.crash()),
             Fault::Failover => standby.into_iter().for_each(|standby| cluster.fail_over(standby)),
             Fault::SilentPrimary => {
                 standby.into_iter().for_each(|it| cluster.fail_over_in_silence(it))
             }
+            _ => harm_nodes(context, &mut cluster.nodes, victim, fault).await?,
         }
-        let mut watch = witness.watch(others, all.clone());
+        let mut watch = witness.watch(others, all);
         match fault {
             // One in four lasts until the shards gather on one node.
             Fault::Split if random.percent(25) => cluster.gather().await?,
@@ -169,28 +189,70 @@ impl Chaos {
             _ => drop(watch.progress().await?),
         }
         sleep(Duration::from_millis(100 + random.below(400))).await;
-        for node in &cluster.nodes {
-            node.from_peers.cut(false);
-            node.cut_from_database(false);
-        }
-        let node = &mut cluster.nodes[victim];
-        match fault {
-            Fault::Kill => node.start_again().await?,
-            Fault::Freeze => node.server.resume()?,
-            Fault::Stop => {
-                let (status, _) = node.server.ended().await?;
-                if !status.success() {
-                    context
-                        .summary
-                        .finding(format!("after SIGTERM, node {victim} ended with {status}"));
-                }
-                node.start_again().await?;
-            }
-            _ => {}
-        }
-        context.servers.send_replace(all);
+        repair_nodes(context, &mut cluster.nodes, victim, fault).await?;
         let pause = watch.progress().await? - began;
         watch.end().await?;
         Ok(pause)
     }
+}
+
+/// Waits for the moment of the next fault.
+async fn await_moment(context: &Context, random: &mut Random, is_idle: bool, life_max: u64) {
+    if is_idle {
+        sleep(IDLE_AFTER + Duration::from_millis(random.below(4_000))).await;
+    } else {
+        killer::run_for_a_while(context, random, life_max).await;
+    }
+}
+
+async fn harm_nodes(
+    context: &Context,
+    nodes: &mut [Node],
+    victim: usize,
+    fault: Fault,
+) -> Result<(), Error> {
+    // A balancer soon avoids a node that is dead. One that is only cut off gets calls all the time.
+    if matches!(fault, Fault::Kill | Fault::Freeze) {
+        context.servers.send_replace(clients(nodes, Some(victim)));
+    }
+    let node = &mut nodes[victim];
+    match fault {
+        Fault::Kill => node.server.kill().await?,
+        Fault::Freeze => node.server.pause()?,
+        Fault::Stop => node.server.terminate()?,
+        Fault::Unreachable => node.from_peers.cut(true),
+        Fault::Split => nodes.iter().for_each(|node| node.from_peers.cut(true)),
+        Fault::NoDatabase => node.cut_from_database(true),
+        _ => return Err(Error::NoSuchFault(fault)),
+    }
+    Ok(())
+}
+
+async fn repair_nodes(
+    context: &Context,
+    nodes: &mut [Node],
+    victim: usize,
+    fault: Fault,
+) -> Result<(), Error> {
+    for node in &*nodes {
+        node.from_peers.cut(false);
+        node.cut_from_database(false);
+    }
+    let node = &mut nodes[victim];
+    match fault {
+        Fault::Kill => node.start_again().await?,
+        Fault::Freeze => node.server.resume()?,
+        Fault::Stop => {
+            let (status, _) = node.server.ended().await?;
+            if !status.success() {
+                context
+                    .summary
+                    .finding(format!("after SIGTERM, node {victim} ended with {status}"));
+            }
+            node.start_again().await?;
+        }
+        _ => {}
+    }
+    context.servers.send_replace(clients(nodes, None));
+    Ok(())
 }
