@@ -22,10 +22,11 @@ def output_of(*command):
 
 @pytest.fixture(scope="module")
 def commands():
-    """The words of each simple command in the three tiers. The group `cluster` only runs cases again, so it does not count."""
+    """The words of each simple command in the three tiers. Suites that only run cases again on three nodes do not count."""
     xtask = [os.environ["XTASK"]] if "XTASK" in os.environ else ["cargo", "xtask"]
     rows = re.findall(r"^(\S+) \((?:core|ci|nightly)\b.*\n(.*)", output_of(*xtask, "test", "list"), re.MULTILINE)
-    return [shlex.split(part) for name, line in rows if not name.startswith("cluster/") for part in line.split("&&")]
+    again = ("cluster/", "cassandra/wire", "cassandra/python-sdk", "cassandra/functions", "cassandra/bullmq")
+    return [shlex.split(part) for name, line in rows if not name.startswith(again) for part in line.split("&&")]
 
 
 def files(*patterns):
@@ -79,4 +80,5 @@ def test_each_javascript_file_with_tests_is_run(commands):
 def test_the_filters_of_the_rust_tests_leave_no_gap(commands):
     whole_workspace = ["cargo", "test", "--workspace", "--no-fail-fast"]
     filters = [" ".join(words[4:]) for words in commands if words[:4] == whole_workspace]
-    assert filters == ["", "--tests -- --ignored --skip nightly::", "--tests -- --ignored nightly::"]
+    assert filters == ["", "--tests -- --ignored --skip nightly:: --skip on_replicas::", "--tests -- --ignored nightly::"]
+    assert any(words[-2:] == ["--ignored", "on_replicas::"] for words in commands)

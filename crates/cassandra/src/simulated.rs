@@ -142,13 +142,13 @@ impl SimulatedTables {
     }
 
     async fn travel(&self) {
-        let frozen_until = lock(&self.connection).frozen_until;
-        if let Some(until) = frozen_until {
-            sleep_until(until).await;
-        }
         if lock(&self.ring).is_faulty {
             let delay = lock(&self.ring).delay();
             sleep(delay).await;
+        }
+        let frozen_until = lock(&self.connection).frozen_until;
+        if let Some(until) = frozen_until {
+            sleep_until(until).await;
         }
     }
 

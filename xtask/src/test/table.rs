@@ -37,7 +37,7 @@ pub(super) const SUITES: &[Suite] = &[
 
     // It comes before the linters, which would make it wait for cargo's lock.
     suite("rust-services", Ci, CargoTest, &[LINUX, POSTGRES, OPENSSL, USER_NAMESPACES],
-        "cargo test --workspace --no-fail-fast --tests -- --ignored --skip nightly::"),
+        "cargo test --workspace --no-fail-fast --tests -- --ignored --skip nightly:: --skip on_replicas::"),
     suite("lint/format", Ci, Lint, &[RUSTFMT],
         "cargo fmt --all --check"),
     suite("lint/tidy", Ci, Lint, &[],
@@ -48,6 +48,8 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/lint/run"),
     suite("lint/clippy", Ci, Lint, &[CLIPPY],
         "cargo clippy --workspace --all-targets --keep-going --quiet -- --deny warnings"),
+    suite("lint/cassandra", Ci, Lint, &[CLIPPY],
+        "cargo clippy --package steadfast-cassandra --features driver --no-deps --quiet -- --deny warnings"),
     // These mostly wait, which leaves CPU time to the failovers of `rust-services`.
     suite("wire-services", Ci, Test, &[TEMPORAL, OPENSSL],
         "tests/run --server pytest tests/wire -n 6 --dist worksteal -m 'needs or slow'"),
@@ -124,7 +126,7 @@ pub(super) const SUITES: &[Suite] = &[
     suite("agents", Nightly, Test, &[POSTGRES, CHROMIUM],
         "tests/run pytest tests/agents -n 2"),
     suite("deploy", Nightly, Test, &[LINUX, POSTGRES, OPENSSL, HELM, ACTIONLINT, SYSTEMD, GIT, HAPROXY, COMPOSE, ETCD, KUBE_APISERVER, KUBECTL],
-        "tests/run pytest tests/deploy -n 2"),
+        "tests/run pytest tests/deploy -n 2 -k 'not run_on_cassandra'"),
     suite("proxy", Nightly, Test, &[LINUX, NGINX, JAVA],
         "tests/run node --test tests/proxy/*.test.js"),
     suite("runbooks", Nightly, Test, &[LINUX, POSTGRES, TEMPORAL, OPENSSL, PROMETHEUS, SEAWEEDFS, CURL, JQ, SQLITE],
@@ -176,6 +178,29 @@ pub(super) const SUITES: &[Suite] = &[
     suite("cluster/rust-sdk", Nightly, Exclusive, &[POSTGRES],
         "samples/run compile && tests/run --three-nodes tests/sdk/rust/run && tests/run --three-nodes tests/samples rust \
          && samples/run embedded"),
+    // Three replicas take both cores of a small machine.
+    suite("cassandra/stores", Nightly, Exclusive, &[LINUX, JAVA],
+        "tests/run --cassandra cargo test --workspace --test stores --features steadfast/cassandra --target-dir target/cassandra \
+         -- --ignored on_replicas::"),
+    suite("cassandra/operations", Nightly, Exclusive, &[LINUX, JAVA, POSTGRES, OPENSSL],
+        "tests/cassandra/run pytest tests/cassandra"),
+    suite("cassandra/chart", Nightly, Exclusive, &[LINUX, JAVA, HELM, OPENSSL],
+        "tests/cassandra/run pytest tests/deploy -k run_on_cassandra"),
+    suite("cassandra/wire", Nightly, Exclusive, &[LINUX, JAVA, TEMPORAL, OPENSSL],
+        "tests/cassandra/run --cassandra --three-nodes pytest tests/wire -n 4 --dist worksteal -m 'not (own_server or direct)'"),
+    suite("cassandra/python-sdk", Nightly, Exclusive, &[LINUX, JAVA, POSTGRES, TEMPORAL],
+        "tests/cassandra/run --cassandra --three-nodes pytest tests/sdk/python -n 4 --dist worksteal -k 'not (large_payloads and nodes)'"),
+    suite("cassandra/typescript-sdk", Nightly, Exclusive, &[LINUX, JAVA, OPENSSL],
+        "tests/cassandra/run --cassandra --three-nodes tests/sdk/typescript/run"),
+    suite("cassandra/go-java", Nightly, Exclusive, &[LINUX, JAVA, GO, OPENSSL],
+        "tests/cassandra/run --cassandra --three-nodes sh -c 'tests/sdk/go/run -v && tests/sdk/java/run'"),
+    suite("cassandra/bullmq", Nightly, Exclusive, &[LINUX, JAVA],
+        "tests/cassandra/run --cassandra --three-nodes node --test --test-concurrency=3 clients/bullmq/test/*.test.js"),
+    suite("cassandra/functions", Nightly, Exclusive, &[LINUX, JAVA],
+        "tests/cassandra/run --cassandra pytest tests/functions --three-nodes -n 2 --dist worksteal -m 'not (own_server or needs)'"),
+    suite("cassandra/chaos", Nightly, Exclusive, &[LINUX, JAVA],
+        "STEADFAST_TEST_CASSANDRA_RELAYS=1 tests/cassandra/run --cassandra target/cassandra/debug/steadfast-crash \
+         --chaos 600 --cassandra --concurrency 2 --workers 2 --rest 2000"),
     suite("upgrade", Nightly, Exclusive, &[POSTGRES, GIT, HISTORY],
         "tests/run pytest tests/promises -m nightly"),
     suite("installs", Nightly, Exclusive, &[LINUX, GIT, STRACE],

@@ -209,7 +209,7 @@ impl Store for CassandraStore {
     fn size(&self) -> StoreFuture<Option<Size>> {
         self.node.call(|node| async move {
             let total = ask_all(&node, &usage::TotalBytes).await?.into_iter().sum();
-            Ok(Some(Size { total, reusable: None }))
+            Ok(Some(Size { total, reusable: Some(0) }))
         })
     }
 

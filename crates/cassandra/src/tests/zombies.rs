@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use fastrand::Rng;
+use futures_util::FutureExt as _;
 use store::{Membership as _, Store as _};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::cluster::{Cluster, Member, eventually, seeds, simulate, step};
 use crate::membership::fence;
@@ -40,6 +41,39 @@ async fn assert_has(member: &Member, steps: u64) {
     );
 }
 
+async fn fence(member: &Member, zombie: &Member) {
+    eventually(async || {
+        let removed = fence::remove(&member.store.node, zombie.store.id(), 0).await;
+        member.store.heartbeat().await?;
+        let is_gone = member.store.views().borrow().member(zombie.store.id()).is_none();
+        if is_gone { Ok(()) } else { removed }
+    })
+    .await;
+}
+
+/// It begins at any time, or just when a checkpoint has ended. Returns the steps that the successor finds.
+async fn take_over(chance: &mut Rng, zombie: &Member, [successor, rival]: [&Member; 2]) -> u64 {
+    let milliseconds = Duration::from_millis;
+    let awaits_checkpoint = chance.bool();
+    let has_checkpoint = || zombie.store.node.shard(0).unwrap().tree.root.is_some();
+    let start =
+        Instant::now() + milliseconds(if awaits_checkpoint { 5000 } else { chance.u64(..2500) });
+    while Instant::now() < start && !(awaits_checkpoint && has_checkpoint()) {
+        sleep(milliseconds(1)).await;
+    }
+    zombie.connection.freeze(milliseconds(chance.choice([0, 50, 50, 6000]).unwrap()));
+    let (rival_at, stall_at) = (milliseconds(chance.u64(..800)), milliseconds(chance.u64(..40)));
+    let stall =
+        sleep(stall_at).map(|()| successor.connection.freeze(milliseconds(chance.u64(..200))));
+    let succeed = async {
+        fence(successor, zombie).await;
+        assert!(!zombie.store.holds_lease());
+        assert!(successor.open(0).await > 1);
+        successor.steps(0).await
+    };
+    tokio::join!(biased; succeed, stall, sleep(rival_at).then(|()| fence(rival, zombie))).0
+}
+
 /// With small rows, the log is trimmed often. With large ones, an entry that nobody has confirmed is often whole.
 async fn scenario(seed: u64) {
     let (mut chance, mut cluster) = (Rng::with_seed(seed), Cluster::new(seed));
@@ -49,33 +83,8 @@ async fn scenario(seed: u64) {
         [cluster.join().await, cluster.join().await, cluster.join().await];
     let (epoch, acknowledged) = (zombie.open(0).await, Cell::new(0));
     cluster.tables.set_faulty(true);
-    let start = chance.u64(..2500);
-    let mut after = |spread| sleep(Duration::from_millis(start + chance.u64(..spread)));
-    let (freeze_at, rival_at, successor_at) = (after(40), after(800), after(40));
-    let freeze = async {
-        freeze_at.await;
-        zombie.connection.freeze(Duration::from_millis(chance.choice([0, 0, 300, 6000]).unwrap()));
-    };
-    let fence = async |member: &Member, at: tokio::time::Sleep| {
-        at.await;
-        eventually(async || {
-            let removed = fence::remove(&member.store.node, zombie.store.id(), 0).await;
-            member.store.heartbeat().await?;
-            if member.store.views().borrow().member(zombie.store.id()).is_some() {
-                removed
-            } else {
-                Ok(())
-            }
-        })
-        .await;
-    };
-    let succeed = async {
-        fence(&successor, successor_at).await;
-        assert!(!zombie.store.holds_lease());
-        assert!(successor.open(0).await > epoch);
-        successor.steps(0).await
-    };
-    let (steps, ..) = tokio::join!(biased; succeed, work(&zombie, epoch, &acknowledged), freeze, fence(&rival, rival_at));
+    let takeover = take_over(&mut chance, &zombie, [&successor, &rival]);
+    let (steps, ()) = tokio::join!(biased; takeover, work(&zombie, epoch, &acknowledged));
     sleep(Duration::from_secs(8)).await;
     assert!(steps >= acknowledged.get(), "an acknowledged commit is lost");
     assert_has(&rival, steps).await;

@@ -9,6 +9,8 @@ use store::{
 
 use crate::support::*;
 
+mod owners;
+
 /// A small generator (splitmix64): the same seed gives the same work everywhere.
 struct Chance(u64);
 
@@ -38,8 +40,32 @@ impl Chance {
     }
 }
 
-const TEXTS: [&str; 10] =
-    ["", "a", "ab", "A", "a b", "é", "a\u{10FFFF}", "a\0b", "0000", "Ab, cd-EF"];
+/// An index may have only the beginning of a long text.
+macro_rules! long {
+    ($end:literal) => {
+        concat!(
+            "a123456789b123456789c123456789d123456789e123456789",
+            "f123456789g123456789h123456789i123456789j12345",
+            $end
+        )
+    };
+}
+
+const TEXTS: [&str; 13] = [
+    "",
+    "a",
+    "ab",
+    "A",
+    "a b",
+    "é",
+    "a\u{10FFFF}",
+    "a\0b",
+    "0000",
+    "Ab, cd-EF",
+    long!(""),
+    long!("x"),
+    long!("y"),
+];
 const NAMES: [&str; 3] = ["x", "y", "z"];
 const TYPES: [SearchAttributeType; 7] = [
     SearchAttributeType::Keyword,
@@ -255,7 +281,7 @@ fn filter(chance: &mut Chance, depth: u32) -> Filter {
         1 => Filter::IsNull(column),
         2 => Filter::StartsWith {
             column,
-            prefix: chance.pick(&["", "a", "0000", "a\u{10FFFF}"]).into(),
+            prefix: chance.pick(&["", "a", "0000", "a\u{10FFFF}", long!(""), long!("x")]).into(),
         },
         3 => {
             let values = chance.vec(4, |chance| value(chance, &column));
@@ -435,11 +461,11 @@ impl Pair<'_> {
     }
 
     /// Part of a list, page by page. The cursors must be equal, too.
-    fn list(&self, chance: &mut Chance) {
+    fn list(&self, chance: &mut Chance, limit_max: u64) {
         let filter = filter(chance, 3);
         let order = chance
             .vec(2, |chance| OrderBy { column: column(chance), descending: chance.one_in(2) });
-        let limit = chance.below(6) as usize;
+        let limit = chance.below(limit_max + 1) as usize;
         let mut after: Option<Vec<u8>> = None;
         loop {
             let context = (&filter, &order, &after);
@@ -480,20 +506,22 @@ fn compare_with(store: &dyn Store, seed: u64, steps: usize) {
     let mut chance = Chance(seed);
     let mut epochs = [0; 3];
     let mut moved = Vec::new();
+    let packs_from = if store.packs().is_some() { steps / 3 } else { steps };
     for step in 0..steps {
         // The first third has no pack index, like most stores.
-        if step == steps / 3 {
+        if step == packs_from {
             pair.ask(&step, |store| wait(store.packs().unwrap().prepare())).unwrap();
         }
-        match chance.below(if step < steps / 3 { 8 } else { 10 }) {
+        match chance.below(if step < packs_from { 8 } else { 10 }) {
             0..4 => pair.commit(&mut chance, &mut epochs),
             4 | 5 => pair.read(&mut chance),
-            6 | 7 => pair.list(&mut chance),
+            6 | 7 => pair.list(&mut chance, 5),
             8 => moved.push(pair.move_runs(&mut chance)),
             _ => pair.pack_index(&mut chance),
         }
     }
-    assert!((0..2).all(|kind| moved.iter().any(|made| made[kind] > 0)), "seed {seed}: {moved:?}");
+    let has_moved = (0..2).all(|kind| moved.iter().any(|made| made[kind] > 0));
+    assert!(has_moved || packs_from == steps, "seed {seed}: {moved:?}");
     let context = format!("seed {seed}");
     let checked = pair.ask(&context, |store| wait(store.check())).unwrap();
     assert_eq!((checked.orphans, checked.gaps, checked.doubles), (0, 0, 0), "{context}");

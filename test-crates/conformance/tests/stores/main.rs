@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 mod audit;
+mod cassandra;
 mod closed_runs;
 mod commits;
 mod compare;
@@ -35,6 +36,18 @@ macro_rules! suite {
         mod in_memory {
             $($(#[test] fn $case() {
                 crate::$module::$case(&store::MemoryStore::new());
+            })+)+
+        }
+        mod on_simulated_tables {
+            $($(#[test] fn $case() {
+                let tables = crate::cassandra::simulated_tables();
+                crate::$module::$case(&crate::cassandra::open(&tables, cassandra::Tuning::tiny()));
+            })+)+
+        }
+        mod on_replicas {
+            use crate::cassandra::{eager, open, with_real_tables};
+            $($(#[test] #[ignore = "needs Cassandra"] fn $case() {
+                with_real_tables(|tables| crate::$module::$case(&open(&tables, eager())));
             })+)+
         }
         mod in_postgres {

@@ -66,6 +66,7 @@ pub(crate) fn a_large_store_is_measured_by_a_sample(store: &dyn Store) {
     assert_eq!(u128::from(found.count), RUNS);
     assert!((5_000_000..9_000_000).contains(&found.bytes), "{found:?}");
     let Some(size) = wait(store.size()).unwrap() else { return assert!(!found.is_estimate) };
-    assert!(found.is_estimate);
+    // The SQL stores read a sample. That on Cassandra, which has no packs, counts with each commit.
+    assert_eq!(found.is_estimate, store.packs().is_some());
     assert!((0.7..1.3).contains(&(found.bytes as f64 / size.total as f64)), "{found:?} {size:?}");
 }
