@@ -18,21 +18,25 @@ use crate::sync::lock;
 use crate::tree::{Blob, Entry, PageId, Rewritten, Series, Snapshot, rewrite};
 
 const SHARDS_AT_ONCE: usize = 4;
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+const FIRST_BACKOFF: Duration = Duration::from_millis(500);
+const BACKOFF_MAX: Duration = Duration::from_secs(16);
 
 pub(crate) async fn run(node: Arc<Node>) {
     loop {
         wait_until_due(&node).await;
+        let mut backoff = FIRST_BACKOFF;
         while let Err(error) = checkpoint(&node).await {
             let is_new = lock(&node.progress).failure.replace(error.clone()).is_none();
             if is_new && node.end.borrow().is_none() {
                 tracing::warn!(%error, "a checkpoint has failed; it is repeated");
             }
             lock(&node.progress).failed_checkpoints += 1;
-            sleep(RETRY_AFTER).await;
+            sleep(backoff).await;
+            backoff = BACKOFF_MAX.min(2 * backoff);
         }
         let mut progress = lock(&node.progress);
         progress.failure = None;
+        progress.old_bytes = 0;
         progress.checkpoints += 1;
     }
 }
@@ -57,9 +61,9 @@ async fn checkpoint(node: &Arc<Node>) -> Result<()> {
     let written = shards.into_iter().map(|(shard, series)| write_shard(node, shard, series));
     let (updates, replaced): (_, Vec<_>) =
         concurrently(SHARDS_AT_ONCE, written).await?.into_iter().flatten().unzip();
-    node.upkeep(|reply| Upkeep::Commit(updates, reply)).await?;
+    let end = node.upkeep(|reply| Upkeep::Commit(updates, reply)).await?;
     node.database.pages.evict(&replaced.concat());
-    trim(node, position).await
+    trim(node, position, end).await
 }
 
 /// Turns the pages of checkpoints that have failed, here or on an earlier owner, into garbage.
@@ -115,10 +119,11 @@ async fn sweep(tree: &Snapshot, rows_max: usize) -> Result<Vec<Entry>> {
     Ok(deletions)
 }
 
-async fn trim(node: &Node, position: u64) -> Result<()> {
+/// The checkpoint has begun with the entry at `position`, and ended with that at `end`.
+async fn trim(node: &Node, position: u64, end: u64) -> Result<()> {
     // A shard that is being handed over has missed the checkpoint, and needs the log until it has a new base.
-    drop(node.moving.lock().await);
-    node.log.set_first(position).await?;
+    drop(node.lock_moves().await?);
+    node.log.set_first(position, end).await?;
     // A fencer that has sealed the log may have read the old position.
     if !is_planted(Fault::TrimWithoutSeal) && node.log.is_sealed().await? {
         return Err(node.end_as(End::Fenced));

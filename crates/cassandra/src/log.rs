@@ -69,8 +69,10 @@ pub(crate) struct Log {
 }
 
 /// The entries from a log's first position to its first gap.
+#[derive(Default)]
 pub(crate) struct Tail {
     pub first: u64,
+    checkpoint_end: Option<u64>,
     /// Each with the position that follows it.
     pub entries: Vec<(u64, LogEntry)>,
 }
@@ -84,10 +86,9 @@ impl Tail {
         self.entries.retain(|(position, _)| *position <= end);
     }
 
-    /// A trimmed log starts with the beginning of a checkpoint, and must have its end. That is empty if no shard was left.
+    /// Without the end of the checkpoint that has trimmed it, a log does not fit the bases of its shards.
     pub(crate) fn lacks_checkpoint(&self) -> bool {
-        let mut later = self.entries.iter().skip(1);
-        self.first > 0 && !later.any(|(_, entry)| entry.updates.iter().all(Update::ends_checkpoint))
+        self.checkpoint_end.is_some_and(|position| self.end() <= position)
     }
 
     pub(crate) fn updates(&self) -> impl Iterator<Item = &Update> {
@@ -123,15 +124,20 @@ impl Log {
         Ok(!self.tables.read(self.head(), Selection::Keys(vec![SEAL])).await?.is_empty())
     }
 
-    /// Where a reader begins.
-    pub(crate) async fn first(&self) -> Result<u64> {
+    /// Where a reader begins, without any entry.
+    pub(crate) async fn start(&self) -> Result<Tail> {
         let cells = self.tables.read(self.head(), Selection::Keys(vec![FIRST])).await?;
-        cells.first().map_or(Ok(0), |cell| decode(&cell.value))
+        let Some(cell) = cells.first() else { return Ok(Tail::default()) };
+        let (first, end) = decode(&cell.value)?;
+        Ok(Tail { first, checkpoint_end: Some(end), entries: Vec::new() })
     }
 
-    pub(crate) async fn set_first(&self, position: u64) -> Result<()> {
-        let cell =
-            Cell { key: FIRST, value: encode(&position), timestamp: position.cast_signed() + 1 };
+    pub(crate) async fn set_first(&self, position: u64, checkpoint_end: u64) -> Result<()> {
+        let cell = Cell {
+            key: FIRST,
+            value: encode(&(position, checkpoint_end)),
+            timestamp: position.cast_signed() + 1,
+        };
         self.tables.write(self.head(), Mutation::Put(vec![cell])).await
     }
 
@@ -149,19 +155,35 @@ impl Log {
     }
 
     pub(crate) async fn read(&self) -> Result<Tail> {
-        let mut tail = Tail { first: self.first().await?, entries: Vec::new() };
+        let mut tail = self.start().await?;
         self.read_on(&mut tail).await?;
         Ok(tail)
     }
 
     /// Adds the entries that have come since. Returns whether there were any.
     pub(crate) async fn read_on(&self, tail: &mut Tail) -> Result<bool> {
+        self.read_with(Selection::Range, tail).await
+    }
+
+    /// Asks all replicas if a quorum lacks confirmed entries, as it may after a host was replaced.
+    pub(crate) async fn fill_up(&self, tail: &mut Tail, confirmed: u64) -> Result<()> {
+        if tail.end() < confirmed || tail.lacks_checkpoint() {
+            self.read_with(Selection::AtAllReplicas, tail).await?;
+        }
+        Ok(())
+    }
+
+    async fn read_with(
+        &self,
+        select: fn(Range<Bytes>) -> Selection,
+        tail: &mut Tail,
+    ) -> Result<bool> {
         let start = tail.end();
         let (mut next, mut bytes) = (start, Vec::new());
         loop {
             let first = next / SEGMENT_ROWS;
             let segments = first..first + if next == start { 1 } else { 4 };
-            let rest = Selection::Range(row_key(next)..row_key(u64::MAX));
+            let rest = select(row_key(next)..row_key(u64::MAX));
             let reads =
                 segments.clone().map(|number| self.tables.read(self.segment(number), rest.clone()));
             for Cell { key, value, .. } in

@@ -37,7 +37,9 @@ pub(crate) struct Progress {
     /// What the log has got since the last checkpoint began.
     pub new_rows: u64,
     pub new_bytes: usize,
-    /// Whether callers have changed a shard since then.
+    /// What it had got before, until a checkpoint trims that.
+    pub old_bytes: usize,
+    /// Whether a shard has changed since the last checkpoint began, apart from its garbage.
     pub is_dirty: bool,
     pub checkpoints: u64,
     pub failed_checkpoints: u64,
@@ -55,6 +57,12 @@ pub(crate) struct Findings {
     pub paused_until: Option<Instant>,
 }
 
+#[derive(Default)]
+pub(crate) struct Moving {
+    /// Some shards have left the memory, and have no new bases yet. So only the whole log has their commits.
+    pub is_releasing: bool,
+}
+
 pub(crate) struct Node {
     pub id: Uuid,
     pub database: Arc<Database>,
@@ -62,10 +70,14 @@ pub(crate) struct Node {
     pub queues: Queues,
     /// The shards that it owns and has loaded, with all confirmed entries. Only the writer changes or removes one.
     pub shards: Mutex<BTreeMap<u32, Shard>>,
-    /// Held while shards come or go.
-    pub moving: tokio::sync::Mutex<()>,
+    /// See [`Self::lock_moves`].
+    moving: tokio::sync::Mutex<Moving>,
     /// The shards that the next holder of `moving` takes, all in one change of the state.
     pub wanted: Mutex<BTreeSet<u32>>,
+    /// The members that it is fencing.
+    pub fencing: Mutex<BTreeSet<Uuid>>,
+    /// Members that it could not fence. The next view extends their leases, so that other members get their turn.
+    pub postponed: Mutex<BTreeSet<Uuid>>,
     pub lease: Mutex<Lease>,
     pub view: watch::Sender<Arc<View>>,
     pub findings: Mutex<Findings>,
@@ -89,6 +101,8 @@ impl Node {
             shards: Mutex::default(),
             moving: tokio::sync::Mutex::default(),
             wanted: Mutex::default(),
+            fencing: Mutex::default(),
+            postponed: Mutex::default(),
             lease: Mutex::new(Lease::new(Instant::now())),
             view: watch::Sender::default(),
             findings: Mutex::default(),
@@ -215,6 +229,23 @@ impl Node {
         self.ask(&self.queues.heartbeats, |reply| reply)
     }
 
+    /// Held while shards come or go.
+    ///
+    /// # Errors
+    /// A release was interrupted. From then on, the node must neither trim its log nor load a base.
+    pub(crate) async fn lock_moves(&self) -> Result<tokio::sync::MutexGuard<'_, Moving>> {
+        let moving = self.moving.lock().await;
+        if moving.is_releasing {
+            Err(unavailable("a hand-over was interrupted"))
+        } else {
+            Ok(moving)
+        }
+    }
+
+    pub(crate) fn is_moving(&self) -> bool {
+        self.moving.try_lock().is_err()
+    }
+
     pub(crate) fn holds_lease(&self) -> bool {
         self.end.borrow().is_none() && lock(&self.lease).holds(Instant::now())
     }
@@ -229,6 +260,12 @@ impl Node {
 
     pub(crate) fn overlay_memory(&self) -> usize {
         lock(&self.shards).values().map(|shard| shard.tree.overlay_memory()).sum()
+    }
+
+    /// What a successor would have to read and keep in memory.
+    pub(crate) fn backlog_bytes(&self) -> usize {
+        let Progress { old_bytes, new_bytes, .. } = *lock(&self.progress);
+        self.overlay_memory().max(old_bytes + new_bytes)
     }
 
     pub(crate) fn is_checkpoint_due(&self) -> bool {

@@ -66,11 +66,17 @@ impl NoteWrites {
         Ok(Self { values, timestamp: stored.map(|cell| cell.timestamp + 1).fold(now, i64::max) })
     }
 
+    pub(crate) fn cells(&self) -> Vec<Cell> {
+        let timestamp = self.timestamp;
+        self.values
+            .iter()
+            .map(|(key, value)| Cell { key: key.clone().into(), value: encode(value), timestamp })
+            .collect()
+    }
+
     pub(crate) async fn write(&self, tables: &dyn Tables) -> Result<()> {
         let mut groups = BTreeMap::<_, Vec<Cell>>::new();
-        for (key, value) in &self.values {
-            let cell =
-                Cell { key: key.clone().into(), value: encode(value), timestamp: self.timestamp };
+        for ((key, value), cell) in self.values.iter().zip(self.cells()) {
             let rows_max = if cell.value.len() > SMALL_BYTES { 1 } else { ROWS_MAX };
             groups.entry((partition_of(key), value.is_some(), rows_max)).or_default().push(cell);
         }
@@ -93,13 +99,24 @@ pub(crate) async fn get(tables: &dyn Tables, key: String) -> Result<Option<Bytes
 }
 
 pub(crate) async fn scan(tables: &dyn Tables, prefix: &str) -> Result<Vec<(String, Bytes)>> {
+    scan_with(tables, prefix, Vec::new()).await
+}
+
+/// As if `cells` were in the table, too.
+pub(crate) async fn scan_with(
+    tables: &dyn Tables,
+    prefix: &str,
+    mut cells: Vec<Cell>,
+) -> Result<Vec<(String, Bytes)>> {
     let read =
         |number| tables.read(partition(number), Selection::Range(prefixed(prefix.as_bytes())));
+    cells.extend(concurrently(STATEMENTS, (0..PARTITIONS).map(read)).await?.into_iter().flatten());
+    cells.sort_by(|a, b| a.key.cmp(&b.key).then(b.timestamp.cmp(&a.timestamp)));
+    cells.dedup_by(|a, b| a.key == b.key);
     let mut notes = Vec::new();
-    for cell in concurrently(STATEMENTS, (0..PARTITIONS).map(read)).await?.into_iter().flatten() {
+    for cell in cells {
         let value: Option<Bytes> = decode(&cell.value)?;
         notes.extend(value.map(|value| (String::from_utf8_lossy(&cell.key).into_owned(), value)));
     }
-    notes.sort();
     Ok(notes)
 }

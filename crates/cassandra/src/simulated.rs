@@ -41,7 +41,7 @@ impl Rows {
     fn select(&self, selection: &Selection) -> Vec<Cell> {
         let selected = self.values.iter().filter(|(key, _)| match selection {
             Selection::Keys(keys) => keys.contains(key),
-            Selection::Range(range) => range.contains(*key),
+            Selection::Range(range) | Selection::AtAllReplicas(range) => range.contains(*key),
             Selection::AtOneReplica(wanted) => wanted == *key,
         });
         let cell = |(key, (timestamp, value)): (&Bytes, &(i64, Bytes))| Cell {
@@ -69,13 +69,15 @@ impl Ring {
     fn read(&mut self, partition: &Partition, selection: &Selection) -> Vec<Cell> {
         let [one, other] = self.quorum();
         let Some(replicas) = self.partitions.get_mut(partition) else { return Vec::new() };
-        // Blocking read repair.
-        if !matches!(selection, Selection::AtOneReplica(_)) {
-            for (from, to) in [(one, other), (other, one)] {
-                let (cells, timestamp) = (replicas[from].select(selection), replicas[from].deleted);
-                replicas[to].apply(&Mutation::Put(cells));
-                replicas[to].apply(&Mutation::Delete { timestamp });
-            }
+        let repairs: &[_] = match selection {
+            Selection::AtOneReplica(_) => &[],
+            Selection::Keys(_) | Selection::Range(_) => &[(one, other), (other, one)],
+            Selection::AtAllReplicas(_) => &[(0, 1), (1, 2), (2, 0), (2, 1)],
+        };
+        for &(from, to) in repairs {
+            let (cells, timestamp) = (replicas[from].select(selection), replicas[from].deleted);
+            replicas[to].apply(&Mutation::Put(cells));
+            replicas[to].apply(&Mutation::Delete { timestamp });
         }
         replicas[one].select(selection)
     }
@@ -130,6 +132,15 @@ impl SimulatedTables {
     /// All statements of this connection fail after this many more. `None` ends that.
     pub fn cut_after(&self, statements: Option<u64>) {
         lock(&self.connection).statements_left = statements;
+    }
+
+    /// Empties one replica of a table, as if its host was replaced without a repair.
+    pub fn lose_replica(&self, table: Table, replica: usize) {
+        let partitions = &mut lock(&self.ring).partitions;
+        for (_, replicas) in partitions.iter_mut().filter(|(partition, _)| partition.table == table)
+        {
+            replicas[replica].values.clear();
+        }
     }
 
     /// The partitions of a table that have rows, and were never deleted.

@@ -55,12 +55,15 @@ impl Mutation {
     }
 }
 
+/// The first two ask a quorum.
 #[derive(Debug, Clone)]
 pub enum Selection {
     Keys(Vec<Bytes>),
     Range(Range<Bytes>),
-    /// Asks one replica, which may lack an acknowledged write. All else asks a quorum.
+    /// That replica may lack an acknowledged write.
     AtOneReplica(Bytes),
+    /// Finds a row that only one replica has left, and repairs the others.
+    AtAllReplicas(Range<Bytes>),
 }
 
 pub trait Tables: Send + Sync {

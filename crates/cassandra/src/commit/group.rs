@@ -21,7 +21,7 @@ use crate::queues::{Queued, Work};
 use crate::sync::lock;
 use crate::tree::Entry;
 
-struct Group<'a> {
+struct GroupCommit<'a> {
     admission: &'a mut Shards,
     /// A shard that cannot be read fails alone.
     drafts: BTreeMap<u32, Result<Draft>>,
@@ -36,7 +36,8 @@ pub(super) async fn plan(
     queued: &[Queued<Work>],
 ) -> Result<(LogEntry, Vec<Result<u64>>)> {
     let drafts = read_drafts(node, queued).await;
-    let mut group = Group { admission, drafts, audit: BTreeMap::new(), notes: BTreeMap::new() };
+    let mut group =
+        GroupCommit { admission, drafts, audit: BTreeMap::new(), notes: BTreeMap::new() };
     let mut verdicts = Vec::new();
     for (work, _) in queued {
         verdicts.push(match work {
@@ -74,7 +75,7 @@ async fn read_drafts(node: &Node, queued: &[Queued<Work>]) -> BTreeMap<u32, Resu
     join_all(reads).await.into_iter().collect()
 }
 
-impl Group<'_> {
+impl GroupCommit<'_> {
     fn draft(&mut self, shard: u32, epoch: u64) -> Result<&mut Draft> {
         let draft =
             self.drafts.get_mut(&shard).ok_or(StoreError::Fenced { shard, epoch, current: 0 })?;

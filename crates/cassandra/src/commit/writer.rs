@@ -28,7 +28,7 @@ use crate::tree::Entry;
 /// After this time, and some more for each row, callers hear that the outcome is unknown.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 const TIME_FOR_ROW: Duration = Duration::from_millis(50);
-/// Commits wait while the overlays have this many times the size at which a checkpoint begins.
+/// Commits wait while the overlays or the log have this many times the size at which a checkpoint begins.
 const CHECKPOINTS_BEHIND_MAX: usize = 3;
 const POLL_IN_PAUSE: Duration = Duration::from_millis(10);
 
@@ -49,7 +49,7 @@ pub(crate) async fn run(
         Writer { node: Arc::clone(&node), admission: Shards::default(), queue, group: Vec::new() };
     while node.end.borrow().is_none() {
         let is_full =
-            node.overlay_memory() > CHECKPOINTS_BEHIND_MAX * node.database.tuning.checkpoint_bytes;
+            node.backlog_bytes() > CHECKPOINTS_BEHIND_MAX * node.database.tuning.checkpoint_bytes;
         if node.is_checkpoint_due() {
             node.checkpoint_due.notify_one();
         }
@@ -157,7 +157,9 @@ impl Writer {
         let entry = LogEntry { updates: shards.iter().map(begin).collect(), ..LogEntry::default() };
         let position = self.commit(entry).await?;
         let mut progress = lock(&self.node.progress);
-        (progress.new_rows, progress.new_bytes, progress.is_dirty) = (0, 0, false);
+        progress.old_bytes += std::mem::take(&mut progress.new_bytes);
+        progress.new_rows = 0;
+        progress.is_dirty = false;
         Ok((position, shards))
     }
 

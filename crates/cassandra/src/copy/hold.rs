@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use uuid::Uuid;
@@ -57,7 +58,8 @@ impl Holder {
     /// # Errors
     /// Also if the hold has not lasted until now.
     pub(super) async fn end(self) -> Result<()> {
-        if !self.database.state().await?.holds.contains_key(&self.id) {
+        let state = self.database.retry(|| self.database.state()).map(Ok);
+        if !self.database.in_time(state).await?.holds.contains_key(&self.id) {
             return Err(unavailable(format!(
                 "this command was silent for {LEASE:?}, so nodes have deleted pages that it needs"
             )));

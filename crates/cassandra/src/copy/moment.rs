@@ -59,7 +59,7 @@ async fn attempt(holder: &Holder) -> Result<Moment> {
     for (tail, joined) in tails.values_mut().zip(state.members.values()) {
         tail.truncate(joined.log_end.unwrap_or(u64::MAX));
     }
-    let no_log = Tail { first: 0, entries: Vec::new() };
+    let no_log = Tail::default();
     let shards = concurrently(
         STATEMENTS,
         state.shards.iter().map(|(number, assignment)| {
@@ -71,7 +71,10 @@ async fn attempt(holder: &Holder) -> Result<Moment> {
             )
         }),
     );
-    Ok(Moment { shards: shards.await?, notes: notes::scan(&*database.tables, "").await?, state })
+    let last_entries = tails.values().filter_map(|tail| tail.entries.last());
+    let unwritten = last_entries.flat_map(|(_, entry)| entry.notes.cells()).collect();
+    let notes = notes::scan_with(&*database.tables, "", unwritten).await?;
+    Ok(Moment { shards: shards.await?, notes, state })
 }
 
 /// Reads on in all logs. Returns the state if neither it nor any log has changed.
@@ -84,13 +87,15 @@ async fn still_state(
     if !before.members.keys().eq(logs.iter().map(|log| &log.member)) {
         return Err(unavailable("nodes keep joining or leaving"));
     }
+    let heartbeats = &database.heartbeats(before.members.keys().copied().collect()).await?;
     let grown = concurrently(
         STATEMENTS,
         logs.iter().zip(tails).map(|(log, tail)| async move {
             let has_grown = log.read_on(tail).await?;
             // Rows that were trimmed look like the end of the log.
-            let first = log.first().await?;
-            if !has_grown && (first > tail.end() || tail.lacks_checkpoint()) {
+            let first = log.start().await?.first;
+            let confirmed = heartbeats.get(&log.member).map_or(0, |last| last.confirmed);
+            if !has_grown && (tail.end() < first.max(confirmed) || tail.lacks_checkpoint()) {
                 return Err(unavailable(format!(
                     "the log of the node {} lacks entries",
                     log.member

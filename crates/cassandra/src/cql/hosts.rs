@@ -9,19 +9,20 @@ use scylla::client::session::Session;
 use scylla::cluster::Node;
 use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
 use scylla::statement::Statement;
+use store::StoreError;
 use store::distributed::Host;
 use tokio::time::sleep;
 
 use super::schema::Placement;
 use super::session::rows;
 use crate::error::CassandraError::{self, Setting};
-use crate::error::{Result, cause_of};
+use crate::error::{Result, cause_of, unavailable};
 use crate::sync::lock;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(5);
 const SELECT: &str = "SELECT name, value FROM system_views.settings \
-    WHERE name IN ('commitlog_sync', 'commit_failure_policy', 'paxos_variant')";
+    WHERE name IN ('commitlog_sync', 'commit_failure_policy', 'paxos_variant', 'max_mutation_size')";
 
 struct Surveyed {
     node: Arc<Node>,
@@ -55,6 +56,17 @@ impl Surveyed {
         Some(format!(
             "has {name}: {value}, so it may acknowledge writes that are not on disk; in its cassandra.yaml, {remedy}, and restart it"
         ))
+    }
+
+    /// A note that is in the log and that no host takes would stop all commits.
+    fn takes_only_small_writes(&self) -> bool {
+        let size = self.setting("max_mutation_size").unwrap_or_default();
+        let is_below = |(unit, default): (&str, u64)| {
+            size.strip_suffix(unit)
+                .and_then(|it| it.parse().ok())
+                .is_some_and(|it: u64| it < default)
+        };
+        [("KiB", 16 << 10), ("MiB", 16)].into_iter().any(is_below)
     }
 
     fn host(&self) -> Host {
@@ -106,6 +118,12 @@ impl Hosts {
         {
             return Err(Setting(format!("the host {host} {setting}")));
         }
+        if let Some(host) = all.iter().find(|host| host.takes_only_small_writes()) {
+            return Err(Setting(format!(
+                "the host {} needs a max_mutation_size of 16MiB, which is the default, or more",
+                host.node.address
+            )));
+        }
         if all.len() < replicas {
             let (datacenter, hosts) = (&self.datacenter, text::counted(all.len(), "host"));
             return Err(Setting(format!(
@@ -123,6 +141,19 @@ impl Hosts {
 
     pub(super) fn all(&self) -> Vec<Host> {
         lock(&self.last).iter().map(Surveyed::host).collect()
+    }
+
+    /// The driver only tells of the last host that it has tried.
+    pub(super) fn explain(&self, error: StoreError) -> StoreError {
+        let all = lock(&self.last);
+        let down = all.iter().filter(|host| host.settings.is_err() || !host.node.is_connected());
+        match Vec::from_iter(down.map(|host| host.node.address.to_string())) {
+            down if down.len() < 2 => error,
+            down => unavailable(format!(
+                "Cassandra has no quorum, because these hosts do not answer: {}",
+                down.join(", ")
+            )),
+        }
     }
 
     pub(super) fn advice(&self) -> Vec<(String, &'static str)> {

@@ -32,7 +32,7 @@ const SPECULATE_AFTER: Duration = Duration::from_millis(50);
 /// The same for statements that no commit waits for. Copies of a compare-and-set hinder each other.
 const SPECULATE_LATER: Duration = Duration::from_millis(300);
 const TIMEOUT: Duration = Duration::from_secs(3);
-const RETRY_AFTER: Duration = Duration::from_millis(50);
+const SECOND_ATTEMPT_AFTER: Duration = Duration::from_millis(50);
 const ROWS_OF_PAGE: i32 = 256;
 
 struct OfTable {
@@ -41,9 +41,11 @@ struct OfTable {
     keys: PreparedStatement,
     range: PreparedStatement,
     at_one_replica: PreparedStatement,
+    at_all_replicas: PreparedStatement,
 }
 
 struct Prepared {
+    hosts: Arc<Hosts>,
     session: Arc<Session>,
     /// In the order of [`Table`].
     tables: [OfTable; 4],
@@ -54,7 +56,6 @@ struct Prepared {
 
 pub(super) struct CqlTables {
     prepared: Arc<Prepared>,
-    hosts: Arc<Hosts>,
 }
 
 struct Preparer<'a> {
@@ -93,6 +94,9 @@ impl Preparer<'_> {
         );
         let mut at_one_replica = select("key = ?").await?;
         at_one_replica.set_consistency(Consistency::LocalOne);
+        let range = select("key >= ? AND key < ?").await?;
+        let mut at_all_replicas = range.clone();
+        at_all_replicas.set_consistency(Consistency::All);
         Ok(OfTable {
             put: self.prepare(put, speculate_writes_after).await?,
             delete: self
@@ -102,7 +106,8 @@ impl Preparer<'_> {
                 )
                 .await?,
             keys: select("key IN ?").await?,
-            range: select("key >= ? AND key < ?").await?,
+            range,
+            at_all_replicas,
             at_one_replica,
         })
     }
@@ -137,31 +142,33 @@ impl CqlTables {
             first_state: preparer.prepare(first, SPECULATE_LATER).await?,
             next_state: preparer.prepare(next, SPECULATE_LATER).await?,
             session,
+            hosts,
         };
-        Ok(Self { prepared: Arc::new(prepared), hosts })
+        Ok(Self { prepared: Arc::new(prepared) })
     }
-}
-
-/// A second attempt hides the failure of a single host.
-async fn twice<T, F: Future<Output = Result<T, ExecutionError>>>(
-    attempt: impl Fn() -> F,
-) -> Result<T> {
-    if let Ok(answer) = Box::pin(attempt()).await {
-        return Ok(answer);
-    }
-    sleep(RETRY_AFTER).await;
-    Box::pin(attempt()).await.map_err(failure)
 }
 
 type Values<'a> = &'a (dyn SerializeRow + Sync);
 
 impl Prepared {
+    /// A second attempt hides the failure of a single host.
+    async fn twice<T, F: Future<Output = Result<T, ExecutionError>>>(
+        &self,
+        attempt: impl Fn() -> F,
+    ) -> Result<T> {
+        if let Ok(answer) = Box::pin(attempt()).await {
+            return Ok(answer);
+        }
+        sleep(SECOND_ATTEMPT_AFTER).await;
+        Box::pin(attempt()).await.map_err(|error| self.hosts.explain(failure(error)))
+    }
+
     async fn execute(
         &self,
         statement: &PreparedStatement,
         values: Values<'_>,
     ) -> Result<QueryResult> {
-        twice(|| self.session.execute_unpaged(statement, values)).await
+        self.twice(|| self.session.execute_unpaged(statement, values)).await
     }
 
     /// A time to live of 0 means for ever.
@@ -189,15 +196,15 @@ impl Prepared {
             Batch::new_with_statements(BatchType::Unlogged, vec![put.clone().into(); rows.len()]);
         batch.set_execution_profile_handle(put.get_execution_profile_handle().cloned());
         batch.set_is_idempotent(true);
-        twice(|| self.session.batch(&batch, &rows)).await
+        self.twice(|| self.session.batch(&batch, &rows)).await
     }
 
     async fn select(&self, statement: &PreparedStatement, values: Values<'_>) -> Result<Vec<Cell>> {
         let (mut cells, mut paging) = (Vec::new(), PagingState::start());
         loop {
-            let (page, rest) =
-                twice(|| self.session.execute_single_page(statement, values, paging.clone()))
-                    .await?;
+            let (page, rest) = self
+                .twice(|| self.session.execute_single_page(statement, values, paging.clone()))
+                .await?;
             cells.extend(rows_of(page)?.into_iter().map(|(key, value, timestamp)| Cell {
                 key,
                 value,
@@ -246,6 +253,9 @@ impl Tables for CqlTables {
                 Selection::Range(range) => {
                     prepared.select(&table.range, &(name, range.start, range.end)).await
                 }
+                Selection::AtAllReplicas(range) => {
+                    prepared.select(&table.at_all_replicas, &(name, range.start, range.end)).await
+                }
                 Selection::AtOneReplica(key) => {
                     prepared.select(&table.at_one_replica, &(name, key)).await
                 }
@@ -276,6 +286,6 @@ impl Tables for CqlTables {
     }
 
     fn hosts(&self) -> Vec<Host> {
-        self.hosts.all()
+        self.prepared.hosts.all()
     }
 }

@@ -97,9 +97,9 @@ impl Request for Count {
     const KIND: Kind = Kind::Count;
     type Answer = Groups;
 
-    async fn run(&self, _: &Arc<Node>, shards: &[Shard]) -> Result<Groups> {
+    async fn run(&self, node: &Arc<Node>, shards: &[Shard]) -> Result<Groups> {
         let parts =
             concurrently(SHARDS_AT_ONCE, shards.iter().map(|shard| self.in_tree(&shard.tree)));
-        self.added_up(within_time_limit(parts).await?)
+        self.added_up(within_time_limit(&node.database, parts).await?)
     }
 }

@@ -110,7 +110,7 @@ impl Request for List {
     const KIND: Kind = Kind::List;
     type Answer = Found;
 
-    async fn run(&self, _: &Arc<Node>, shards: &[Shard]) -> Result<Found> {
-        within_time_limit(self.find(shards)).await
+    async fn run(&self, node: &Arc<Node>, shards: &[Shard]) -> Result<Found> {
+        within_time_limit(&node.database, self.find(shards)).await
     }
 }

@@ -11,19 +11,29 @@ pub(crate) mod list;
 mod plan;
 mod spans;
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use store::StoreError;
 use tokio::time::timeout;
 
+use crate::database::Database;
 use crate::error::Result;
 
 /// Well below the time for which replaced pages stay.
 const TIME_MAX: Duration = Duration::from_secs(20);
+/// A node that reads fewer pages in that time has waited for the database. Otherwise, the query has too much to read.
+const PAGES_MIN: u64 = 1000;
 
-/// A statement that fails does so sooner. So a query that takes this long has too much to read.
-async fn within_time_limit<T>(query: impl Future<Output = Result<T>>) -> Result<T> {
+async fn within_time_limit<T>(
+    database: &Database,
+    query: impl Future<Output = Result<T>>,
+) -> Result<T> {
+    let before = database.pages.reads.load(Relaxed);
     timeout(TIME_MAX, query).await.unwrap_or_else(|_| {
+        if database.pages.reads.load(Relaxed) - before < PAGES_MIN {
+            return Err(database.timed_out());
+        }
         let cause = format!(
             "it needs more than {TIME_MAX:?} on Cassandra; add a condition on an id, the type, the status, a time or a search attribute"
         );

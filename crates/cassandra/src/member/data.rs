@@ -30,7 +30,8 @@ use crate::{notes, registry};
 impl Store for CassandraStore {
     fn open_epoch(&self, shard: u32, last: Option<u64>) -> StoreFuture<u64> {
         let work = Work::OpenEpoch { shard, last };
-        if last.is_some() || self.node.shard(shard).is_some() {
+        // A hand-over goes on after its caller has timed out, and must not take a shard that was opened again.
+        if last.is_some() || (self.node.shard(shard).is_some() && !self.node.is_moving()) {
             return self.node.submit(work);
         }
         let taken = self.take(vec![shard]);

@@ -14,6 +14,7 @@ use crate::node::Node;
 use crate::plant::{Fault, is_planted};
 use crate::shard::Shard;
 use crate::state::State;
+use crate::sync::lock;
 
 /// Spares a member that has sent a heartbeat since the one with this count.
 pub(crate) async fn fence(node: Arc<Node>, member: Uuid, count: u64) -> Result<()> {
@@ -21,7 +22,13 @@ pub(crate) async fn fence(node: Arc<Node>, member: Uuid, count: u64) -> Result<(
     if node.view.borrow().member(member).is_none_or(|it| it.commits != count || it.holds_lease()) {
         return Ok(());
     }
-    let removed = remove(&node, member, count).await;
+    let mut removed =
+        Err(unavailable(format!("the fence of the node {member} is still in progress")));
+    if lock(&node.fencing).insert(member) {
+        removed = remove(&node, member, count).await;
+        lock(&node.fencing).remove(&member);
+    }
+    lock(&node.postponed).extend(removed.is_err().then_some(member));
     node.heartbeat().await?;
     // A faster fencer deletes the log under this one's reads.
     if node.view.borrow().member(member).is_none() {
@@ -37,6 +44,7 @@ pub(crate) async fn remove(node: &Arc<Node>, member: Uuid, count: u64) -> Result
     let last = database.heartbeats(vec![member]).await?.remove(&member).unwrap_or_default();
     let lease_end = (last.count != count).then(|| sleep(last.lease));
     let mut tail = log.read().await?;
+    log.fill_up(&mut tail, last.confirmed).await?;
     let state = agree_on_end(database, member, &tail, last).await?;
     if !is_planted(Fault::NoAgreementOnEnd) {
         let Some(end) = state.members.get(&member).and_then(|joined| joined.log_end) else {
@@ -55,7 +63,7 @@ pub(crate) async fn remove(node: &Arc<Node>, member: Uuid, count: u64) -> Result
     if let Some(lease_end) = lease_end {
         lease_end.await;
     }
-    free_shards(database, member, &state, &tail).await?;
+    store_bases(database, member, &state, &tail).await?;
     let (database, rows) = (Arc::clone(database), last.trimmed..tail.end());
     node.spawn(async move { database.retry(|| log.delete(rows.clone())).await });
     Ok(())
@@ -85,7 +93,7 @@ async fn agree_on_end(
     database.change_state(decide).await
 }
 
-async fn free_shards(database: &Database, member: Uuid, state: &State, tail: &Tail) -> Result<()> {
+async fn store_bases(database: &Database, member: Uuid, state: &State, tail: &Tail) -> Result<()> {
     let owned = state.shards.iter().filter(|(_, assignment)| assignment.owner == member);
     let bases = concurrently(
         STATEMENTS,

@@ -21,6 +21,9 @@ pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The time between heartbeats during a pause, so that its end is seen soon.
 const INTERVAL_IN_PAUSE: Duration = Duration::from_millis(30);
 
+/// The time between two attempts to fence a member.
+const POSTPONED_FOR: Duration = Duration::from_secs(1);
+
 /// The last heartbeat of each member and hold, and the end of its lease.
 #[derive(Default)]
 pub(crate) struct Leases(BTreeMap<Uuid, (u64, Instant)>);
@@ -36,8 +39,10 @@ impl Leases {
         Ok(())
     }
 
-    fn extend_to(&mut self, time: Instant) {
-        self.0.values_mut().for_each(|(_, end)| *end = time.max(*end));
+    fn extend<'a>(&mut self, ids: impl IntoIterator<Item = &'a Uuid>, by: Duration) {
+        for id in ids {
+            self.0.entry(*id).and_modify(|(_, end)| *end = (*end).max(Instant::now() + by));
+        }
     }
 
     fn is_over(&self, id: &Uuid) -> bool {
@@ -114,8 +119,9 @@ impl Heartbeats {
         if std::mem::replace(&mut self.last_success, Instant::now()).elapsed()
             > Lease::RECONNECT_TIME
         {
-            self.leases.extend_to(Instant::now() + Lease::excused(Lease::MAX));
+            self.leases.extend(state.members.keys(), Lease::excused(Lease::MAX));
         }
+        self.leases.extend(&std::mem::take(&mut *lock(&node.postponed)), POSTPONED_FOR);
         let pauses = state.holds.values().filter_map(|hold| hold.pause);
         let end_of = |id| self.pauses.get(&id).copied().unwrap_or(Instant::now() + PAUSE_MAX);
         self.pauses = pauses.map(|id| (id, end_of(id))).collect();

@@ -7,7 +7,7 @@ use uuid::Uuid;
 use crate::concurrency::{STATEMENTS, concurrently};
 use crate::error::Result;
 use crate::layout::SHARD_COUNT;
-use crate::node::{End, Node};
+use crate::node::{End, Moving, Node};
 use crate::queues::Upkeep;
 use crate::shard::Shard;
 use crate::state::{Assignment, State};
@@ -16,7 +16,7 @@ use crate::sync::lock;
 /// Takes those of the [wanted](Node::wanted) shards that have no owner, and loads all that this node owns. It does nothing if
 /// another caller has loaded `number` meanwhile.
 pub(crate) async fn acquire(node: &Node, number: u32) -> Result<()> {
-    let _moving = node.moving.lock().await;
+    let _moving = node.lock_moves().await?;
     if node.shard(number).is_some() {
         lock(&node.wanted).remove(&number);
         return Ok(());
@@ -57,16 +57,14 @@ pub(crate) async fn acquire(node: &Node, number: u32) -> Result<()> {
 
 /// If `to` is gone, the shards have no owner afterwards.
 pub(crate) async fn hand_over(node: Arc<Node>, numbers: Vec<u32>, to: Uuid) -> Result<()> {
-    let moving = node.moving.lock().await;
-    release(&node, numbers, to).await?;
-    drop(moving);
+    release(&node, &mut *node.lock_moves().await?, numbers, to).await?;
     node.heartbeat().await
 }
 
 /// Frees all shards, and ends the node.
 pub(crate) async fn leave(node: &Arc<Node>) -> Result<()> {
-    let _moving = node.moving.lock().await;
-    let released = release(node, (0..SHARD_COUNT).collect(), node.id).await;
+    let mut moving = node.lock_moves().await?;
+    let released = release(node, &mut moving, (0..SHARD_COUNT).collect(), node.id).await;
     node.end_as(End::Closed);
     released?;
     let remove = |state: &mut State| {
@@ -78,12 +76,12 @@ pub(crate) async fn leave(node: &Arc<Node>) -> Result<()> {
     node.log.delete(progress.trimmed..progress.confirmed).await
 }
 
-/// The caller holds [`Node::moving`] until this has succeeded or the node has ended. Meanwhile, the log must keep its entries,
-/// and nobody may load the old bases.
-async fn release(node: &Arc<Node>, numbers: Vec<u32>, to: Uuid) -> Result<()> {
+/// Gives shards new bases and a new owner. It fails only if the node has ended.
+async fn release(node: &Arc<Node>, moving: &mut Moving, numbers: Vec<u32>, to: Uuid) -> Result<()> {
     let database = &node.database;
     let mut leaving = database.retry(|| database.state()).await.shards;
     leaving.retain(|number, assignment| assignment.owner == node.id && numbers.contains(number));
+    moving.is_releasing = true;
     let shards = node.upkeep(|reply| Upkeep::Release(numbers, reply)).await?;
     let bases = concurrently(
         STATEMENTS,
@@ -100,5 +98,7 @@ async fn release(node: &Arc<Node>, numbers: Vec<u32>, to: Uuid) -> Result<()> {
             .for_each(|(number, last)| state.reassign(*number, last.tenure, to, last.base));
         Ok(())
     };
-    database.change_state(give).await.map(drop)
+    database.change_state(give).await?;
+    moving.is_releasing = false;
+    Ok(())
 }

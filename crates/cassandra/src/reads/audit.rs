@@ -12,6 +12,7 @@ use crate::layout::keys::{Tag, ordered};
 use crate::node::Node;
 use crate::queues::RegistryChange;
 use crate::shard::Shard;
+use crate::sync::lock;
 use crate::tree::{Entry, KeyRange, Merged, Snapshot};
 
 fn between(start: i64, end: i64) -> KeyRange {
@@ -100,6 +101,7 @@ impl Request for AuditTrim {
             let Some((index, _, row)) = rows.next().await? else { break };
             deletions.entry(index).or_default().push(Entry::delete(row.key.to_vec().into()));
         }
+        lock(&node.progress).is_dirty |= !deletions.is_empty();
         let updates =
             deletions.into_iter().map(|(index, changes)| shards[index].update(changes)).collect();
         node.database.in_time(node.commit_updates(updates)).await

@@ -100,3 +100,14 @@ async fn the_hold_of_a_silent_backup_ends_and_that_backup_fails() {
     cluster.tables.cut_after(None);
     assert!(backup.finish().await.unwrap_err().to_string().contains("was silent"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_backup_has_the_notes_that_only_a_log_has() {
+    let (cluster, copy) = (Cluster::new(0), Cluster::new(1));
+    let member = cluster.join().await;
+    member.store.meta_put(vec![("key".into(), Some("value".into()))]).await.unwrap();
+    (0..3).for_each(|replica| cluster.tables.lose_replica(Table::Notes, replica));
+    let manifest = cluster.keyspace().begin_backup().await.unwrap().finish().await.unwrap();
+    copy.keyspace().restore(&manifest).await.unwrap();
+    assert_eq!(copy.join().await.store.meta_get("key").await.unwrap().unwrap(), "value");
+}

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use store::{Membership as _, Store as _, StoreError};
 use tokio::time::sleep;
 
 use super::cluster::{Cluster, Member, eventually, key, step};
-use crate::tables::{Mutation, Table, Tables as _};
+use crate::membership::moves;
+use crate::tables::Table;
 
 #[tokio::test(start_paused = true)]
 async fn without_a_quorum_calls_fail_and_work_goes_on_afterwards() {
@@ -80,13 +82,8 @@ async fn each_change_of_the_registry_is_made_once() {
     assert!(all.revision > 20 && all.revision == all.entries.len() as u64, "{all:?}");
 }
 
-async fn lose(cluster: &Cluster, table: Table) {
-    for partition in cluster.tables.partitions(table) {
-        // Each reaches a random quorum.
-        for _ in 0..20 {
-            cluster.tables.write(partition.clone(), Mutation::DELETE).await.unwrap();
-        }
-    }
+fn lose(cluster: &Cluster, table: Table) {
+    (0..3).for_each(|replica| cluster.tables.lose_replica(table, replica));
 }
 
 #[tokio::test(start_paused = true)]
@@ -96,7 +93,7 @@ async fn a_log_that_has_lost_commits_is_reported() {
     one.store.commit(step(0, one.open(0).await, 1)).await.unwrap();
     one.store.heartbeat().await.unwrap();
     one.connection.cut_after(Some(0));
-    lose(&cluster, Table::Log).await;
+    lose(&cluster, Table::Log);
     other.fence(one.store.id()).await;
     assert!(other.store.commits_lost_at().is_some());
 }
@@ -107,10 +104,72 @@ async fn a_missing_page_is_an_error_and_not_an_empty_shard() {
     let one = cluster.join().await;
     one.store.commit(step(0, one.open(0).await, 1)).await.unwrap();
     one.store.close().await.unwrap();
-    lose(&cluster, Table::Pages).await;
+    lose(&cluster, Table::Pages);
     let other = cluster.join().await;
     let error = other.store.load(&key(0, 0)).await.unwrap_err();
     assert!(error.to_string().contains("is missing"), "{error}");
     assert!(other.store.open_epoch(0, None).await.is_err());
     other.store.commit(step(1, other.open(1).await, 1)).await.unwrap();
+}
+
+/// Returns the id of a member that has died after three steps, the first two of which are in a checkpoint.
+async fn dead_owner(cluster: &Cluster, shard: u32) -> uuid::Uuid {
+    let member = cluster.join().await;
+    for seq in 1..=3 {
+        sleep(Duration::from_secs(6)).await;
+        member.store.commit(step(shard, member.open(shard).await, seq)).await.unwrap();
+    }
+    member.store.heartbeat().await.unwrap();
+    member.store.id()
+}
+
+#[tokio::test(start_paused = true)]
+async fn rows_that_only_one_replica_has_left_are_found() {
+    let cluster = Cluster::new(0);
+    let dead = dead_owner(&cluster, 0).await;
+    cluster.tables.lose_replica(Table::Log, 0);
+    cluster.tables.lose_replica(Table::Pages, 0);
+    let heir = cluster.join().await;
+    heir.fence(dead).await;
+    assert_eq!(heir.steps(0).await, 3);
+    heir.assert_sound().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_log_without_its_checkpoint_is_refused_and_leaves_other_members_their_turn() {
+    let cluster = Cluster::new(0);
+    let damaged = dead_owner(&cluster, 0).await;
+    lose(&cluster, Table::Log);
+    let heir = cluster.join().await;
+    let dead = dead_owner(&cluster, 1).await;
+    sleep(Duration::from_secs(3)).await;
+    let seen = |id| heir.store.views().borrow().member(id).cloned().unwrap();
+    let error = heir.store.fence(damaged, seen(damaged).commits).await.unwrap_err();
+    assert!(error.to_string().contains("lacks its last checkpoint"), "{error}");
+    assert!(seen(dead).promise_end < seen(damaged).promise_end);
+    assert!(cluster.keyspace().begin_backup().await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hand_over_that_has_timed_out_keeps_its_shard_closed() {
+    let cluster = Cluster::new(0);
+    let [one, other] = [cluster.join().await, cluster.join().await];
+    one.open(0).await;
+    one.connection.freeze(Duration::from_secs(16));
+    assert!(one.store.hand_over(vec![0], other.store.id()).await.is_err());
+    assert!(matches!(one.store.open_epoch(0, None).await, Err(StoreError::Fenced { .. })));
+    assert_eq!(other.open(0).await, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_interrupted_release_keeps_the_log() {
+    let cluster = Cluster::new(0);
+    let [one, other] = [cluster.join().await, cluster.join().await];
+    one.store.commit(step(0, one.open(0).await, 1)).await.unwrap();
+    assert!(moves::leave(&one.store.node).now_or_never().is_none());
+    sleep(Duration::from_secs(20)).await;
+    assert!(one.store.node.shard(0).is_none());
+    one.connection.cut_after(Some(0));
+    other.fence(one.store.id()).await;
+    assert_eq!(other.steps(0).await, 1);
 }

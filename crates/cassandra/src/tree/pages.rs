@@ -12,6 +12,7 @@ use tokio::sync::Semaphore;
 use uuid::Uuid;
 
 use super::page::{BLOB_PAGE_BYTES, Blob, Link, Page, PageId};
+use super::range::prefixed;
 use crate::codec::encode;
 use crate::concurrency::{STATEMENTS, concurrently};
 use crate::error::{Result, unavailable};
@@ -71,8 +72,13 @@ impl Pages {
         if let Some(cell) = nearest.unwrap_or_default().pop() {
             return Ok(cell.value);
         }
+        if let Some(bytes) = self.fetch_from_quorum(id).await? {
+            return Ok(bytes);
+        }
+        let anywhere =
+            self.tables.read(partition(id), Selection::AtAllReplicas(prefixed(&ROW))).await;
         let missing = || unavailable(format!("the page {}/{} is missing", id.series, id.number));
-        self.fetch_from_quorum(id).await?.ok_or_else(missing)
+        anywhere.unwrap_or_default().pop().map(|cell| cell.value).ok_or_else(missing)
     }
 
     async fn fetch_from_quorum(&self, id: PageId) -> Result<Option<Bytes>> {

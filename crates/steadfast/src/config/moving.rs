@@ -26,14 +26,14 @@ Examples:
   steadfast import app.export -f steadfast.db
   steadfast import --from-temporal --address temporal.internal:7233 -n billing -f steadfast.db")]
     Import(Box<Import>),
-    /// Copy a SQLite database into one file, and check the copy. The server may run meanwhile.
+    /// Back up a SQLite database or a Cassandra keyspace. The server may run meanwhile.
     ///
-    /// On Cassandra, the file is a manifest, and --snapshot-command saves the rest.
+    /// A database is copied into one file, and the copy is checked. On Cassandra, the file is a manifest, and --snapshot-command saves the rest.
     #[command(after_help = "\
 Examples:
   steadfast backup /backups/monday.db -f /var/lib/steadfast/steadfast.db")]
     Backup(Backup),
-    /// Put a backup in the place of a SQLite database. Stop the server first.
+    /// Restore a backup of SQLite or Cassandra. Stop the server first.
     ///
     /// On Cassandra, the file is a manifest. Load its snapshots into a new keyspace first.
     #[command(after_help = "\

@@ -11,9 +11,9 @@ use super::{Dev, FlagError};
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct StoreFlag {
-    /// A PostgreSQL database for everything, as postgres://USER@HOST/DATABASE. PGPASSWORD may have the password.
+    /// A database for everything: postgres://USER@HOST/DATABASE, or cassandra://HOSTS/KEYSPACE.
     ///
-    /// It also takes the key=value strings, PG* variables and ~/.pgpass of psql. The tables are in the schema `steadfast`, unless ?schema=NAME names another one.
+    /// For PostgreSQL, PGPASSWORD may have the password. It also takes the key=value strings, PG* variables and ~/.pgpass of psql. The tables are in the schema `steadfast`, unless ?schema=NAME names another one.
     ///
     /// Experimental: cassandra://HOST,HOST,HOST/KEYSPACE names a keyspace that `steadfast migrate` has created. CASSANDRA_PASSWORD may have the password.
     #[arg(long, env = "STEADFAST_STORE", value_name = "URL", hide_env_values = true)]

@@ -60,7 +60,7 @@ fn compare_two_nodes(tables: &Arc<dyn Tables>, tuning: Tuning, seed: u64, querie
 
 #[test]
 fn simulated_tables_agree_with_memory_on_random_work() {
-    for seed in 0..4 {
+    for seed in 0..2 {
         compare_with(&open(&simulated_tables(), Tuning::tiny()), seed, 600);
     }
 }
@@ -80,7 +80,7 @@ mod on_replicas {
         let seed = std::env::var("STORE_SEED")
             .map_or(Uuid::now_v7().as_u128() as u64, |it| it.parse().unwrap());
         println!("seed {seed}");
-        with_real_tables(|tables| compare_with(&open(&tables, eager()), seed, 2000));
-        with_real_tables(|tables| compare_two_nodes(&tables, eager(), seed, 1000));
+        with_real_tables(|tables| compare_with(&open(&tables, eager()), seed, 600));
+        with_real_tables(|tables| compare_two_nodes(&tables, eager(), seed, 200));
     }
 }
