@@ -86,11 +86,24 @@ class Replica:
     def nodetool(self, *arguments: str) -> str:
         if not self.child or self.is_frozen:
             raise CassandraError(f"the replica at {self.host} is dead or frozen")
-        tool = [*java_command(), *CHEAP_JIT, "-Xmx128m", f"-Duser.home={self.folder}", "org.apache.cassandra.tools.NodeTool"]
-        command = [*tool, "-h", "127.0.0.1", "-p", str(self.jmx_port), *arguments]
+        return self._run("nodetool", self.nodetool_command(*arguments))
+
+    def nodetool_command(self, *arguments: str) -> list[str]:
+        return [*self._tool("NodeTool"), "-h", "127.0.0.1", "-p", str(self.jmx_port), *arguments]
+
+    def sstableloader(self, *arguments: str) -> str:
+        """Finds the other replicas through this one."""
+        ring = ["--nodes", f"{self.host}:{self.settings['native_transport_port']}", "--conf-path", str(self.folder / "cassandra.yaml")]
+        return self._run("sstableloader", [*self._tool("BulkLoader"), "--no-progress", *ring, *arguments])
+
+    def _tool(self, name: str) -> list[str]:
+        folders = [f"-Duser.home={self.folder}", f"-Dcassandra.config={(self.folder / 'cassandra.yaml').as_uri()}"]
+        return [*java_command(), *CHEAP_JIT, "-Xmx256m", *folders, f"org.apache.cassandra.tools.{name}"]
+
+    def _run(self, name: str, command: list[str]) -> str:
         done = subprocess.run(
             command, stdin=subprocess.DEVNULL, check=False, capture_output=True, text=True, process_group=self.process_group
         )
         if done.returncode != 0:
-            raise CassandraError(f"nodetool has ended with exit code {done.returncode}: {done.stdout}{done.stderr}")
+            raise CassandraError(f"{name} has ended with exit code {done.returncode}: {done.stdout}{done.stderr}")
         return done.stdout

@@ -151,7 +151,8 @@ class Ring:
                 return
             except OSError as error:
                 if time.monotonic() > deadline:
-                    raise CassandraError(f"the replicas are not up after {_PATIENCE} s: {error}") from error
+                    logs = "".join(f"\n{replica.host}:\n{replica.log()[-30_000:]}" for replica in healthy)
+                    raise CassandraError(f"the replicas are not up after {_PATIENCE} s: {error}{logs}") from error
             time.sleep(0.25)
 
     def _probe(self, reader: Replica, owner: Replica) -> None:
