@@ -13,6 +13,7 @@ from functools import partial
 from pathlib import Path
 
 from cassandra_control import control_port
+from cassandra_cql import execute
 from cassandra_ring import Ring, fresh_keyspace
 from members import Cluster, Node
 from own_server import Reference, Server, binary, free_port, is_ready
@@ -21,6 +22,7 @@ from process import Process, kill_all
 
 BALANCER = Path(__file__).resolve().parents[1] / "cluster/balancer"
 CASSANDRA = "STEADFAST_TEST_CASSANDRA"
+UNUSED_KEYSPACES: list[str] = []
 TIME_SKIPPING = "frontend.WorkflowTimeSkippingEnabled=true"
 # By default, a server retires a connection after five minutes, and its polls end empty. An SDK polls again, but a wire test does not.
 SETTINGS = [f"--dynamic-config-value={setting}" for setting in (TIME_SKIPPING, "frontend.keepAliveMaxConnectionAge=0")]
@@ -54,12 +56,24 @@ def cassandra() -> Iterator[dict[str, str]]:
             replica.check()
 
 
+def empty_keyspace(replicas: str) -> str:
+    """A keyspace takes seconds to create, and its tables take memory. So one that is no longer used is emptied."""
+    if UNUSED_KEYSPACES:
+        name, (host, port) = UNUSED_KEYSPACES.pop(), replicas.split(",")[0].split(":")
+        for table in ("pages", "notes", "state"):
+            execute((host, int(port)), f"TRUNCATE {name}.{table}")
+        return name
+    name = fresh_keyspace()
+    done = subprocess.run([binary(), "migrate", f"--store=cassandra://{replicas}/{name}"], check=False, capture_output=True, text=True)
+    if done.returncode != 0:
+        raise OSError(f"`steadfast migrate` has failed: {done.stderr.strip()}")
+    return name
+
+
 @contextmanager
 def nodes_on_cassandra(replicas: str, folder: Path, count: int, options: dict[str, str | bool]) -> Iterator[list[Node]]:
-    url = f"cassandra://{replicas}/{fresh_keyspace()}"
-    done = subprocess.run([binary(), "migrate", "--store", url], check=False, capture_output=True, text=True)
-    if done.returncode != 0:
-        raise OSError(f"`steadfast migrate --store {url}` has failed: {done.stderr.strip()}")
+    keyspace = empty_keyspace(replicas)
+    url = f"cassandra://{replicas}/{keyspace}"
     nodes: list[Node] = []
     try:
         for index in range(count):
@@ -69,6 +83,7 @@ def nodes_on_cassandra(replicas: str, folder: Path, count: int, options: dict[st
         yield nodes
     finally:
         kill_all(nodes)
+        UNUSED_KEYSPACES.append(keyspace)
 
 
 @contextmanager

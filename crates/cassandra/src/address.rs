@@ -15,8 +15,10 @@ const KEYSPACE_CHARACTERS_MAX: usize = 48;
 pub enum AddressError {
     #[error("the URL needs hosts and a keyspace, as in cassandra://HOST,HOST,HOST/KEYSPACE")]
     Form,
-    #[error("each host must be NAME, NAME:PORT or [IPV6]:PORT, with commas between them")]
-    Host,
+    #[error(
+        "host number {0} must be NAME, NAME:PORT or [IPV6]:PORT, with commas between the hosts"
+    )]
+    Host(usize),
     #[error(
         "the name of the keyspace must have 1 to {KEYSPACE_CHARACTERS_MAX} letters, digits or underscores"
     )]
@@ -85,9 +87,12 @@ impl CassandraAddress {
         let (hosts, keyspace) =
             rest.trim_end_matches('/').split_once('/').ok_or(AddressError::Form)?;
         let hosts = hosts.split(',').map(str::trim).filter(|host| !host.is_empty());
+        let hosts = (1..)
+            .zip(hosts)
+            .map(|(number, host)| host_and_port(host).ok_or(AddressError::Host(number)));
         let given = |text: &str| (!text.is_empty()).then(|| decoded(text));
         let mut address = Self {
-            hosts: hosts.map(host_and_port).collect::<Option<_>>().ok_or(AddressError::Host)?,
+            hosts: hosts.collect::<Result<_, _>>()?,
             // As CQL does with a name without quotes.
             keyspace: keyspace.to_ascii_lowercase(),
             user: given(user),
@@ -207,8 +212,8 @@ mod tests {
             ("db", AddressError::Form),
             ("db/", AddressError::Form),
             ("/work", AddressError::Form),
-            ("db:port/work", AddressError::Host),
-            ("a;b/work", AddressError::Host),
+            ("a,db:port/work", AddressError::Host(2)),
+            ("a;b/work", AddressError::Host(1)),
             ("db/my-work", AddressError::Keyspace),
             ("db/work?ssl=true", AddressError::Parameter),
             ("db/work?sslmode=prefer", AddressError::SslMode),

@@ -33,8 +33,12 @@ pub enum CassandraError {
     Connect { cause: String, advice: &'static str },
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("the keyspace has no tables; check its name, or create it with `steadfast migrate`")]
+    #[error(
+        "the keyspace does not exist, or lacks tables; check its name, or create it with `steadfast migrate`"
+    )]
     NoTables,
+    #[error("not all tables are created: {0}; it is safe to repeat the command")]
+    NotCreated(String),
     /// A setting breaks the guarantee. The text has the remedy.
     #[error("{0} (docs/operate/cassandra.md#required-settings)")]
     Setting(String),

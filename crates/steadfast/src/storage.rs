@@ -134,8 +134,6 @@ impl Storage {
         let own = own_address(&address.contact_points(), &dev.cluster, &listener).await?;
         let (endpoint, joining) = introduce(dev, listener, &own)?;
         let store = Arc::new(keyspace.join(&joining).await.map_err(refused)?);
-        // At first sight, the lease of a dead member holds, too.
-        drop(store.wait_for_signs_of_life().await);
         let cluster = cluster_options(&store, endpoint, dev).await?;
         let replicas = keyspace.setup().replicas;
         let safety = format!(

@@ -7,14 +7,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use scylla::client::session::Session;
 use scylla::cluster::Node;
-use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
 use scylla::statement::Statement;
 use store::StoreError;
 use store::distributed::Host;
 use tokio::time::sleep;
 
 use super::schema::Placement;
-use super::session::rows;
+use super::session::{only, rows};
 use crate::error::CassandraError::{self, Setting};
 use crate::error::{Result, cause_of, unavailable};
 use crate::sync::lock;
@@ -32,9 +31,7 @@ struct Surveyed {
 impl Surveyed {
     async fn ask(session: &Session, node: Arc<Node>) -> Self {
         let mut select = Statement::new(SELECT);
-        let only =
-            SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(Arc::clone(&node)), None);
-        select.set_load_balancing_policy(Some(only));
+        select.set_load_balancing_policy(Some(only(&node)));
         select.set_request_timeout(Some(TIMEOUT));
         Self { node, settings: rows(session, select).await.map(BTreeMap::from_iter) }
     }

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use scylla::client::session::Session;
+use scylla::statement::Statement;
 
-use super::session::{execute, rows};
+use super::session::{execute, only, rows};
 use crate::address::CassandraAddress;
 use crate::error::CassandraError::{self, NoTables, Setting};
+use crate::error::cause_of;
 
 const REPLICAS: usize = 3;
 /// Cassandra's default for `gc_grace_seconds`.
@@ -121,7 +123,7 @@ pub(super) async fn ensure_tables(
         let datacenter = placement.datacenter.replace('\'', "''");
         let replication =
             format!("{{'class': 'NetworkTopologyStrategy', '{datacenter}': {REPLICAS}}}");
-        execute(
+        create(
             session,
             format!(
                 "CREATE KEYSPACE IF NOT EXISTS \"{keyspace}\" WITH replication = {replication}"
@@ -130,13 +132,29 @@ pub(super) async fn ensure_tables(
         .await?;
     }
     for (name, columns, grace) in &missing {
-        let create = format!(
+        let text = format!(
             "CREATE TABLE IF NOT EXISTS \"{keyspace}\".{name} {columns} WITH comment = '{COMMENT}' AND gc_grace_seconds = {grace} \
              AND read_repair = 'BLOCKING' AND speculative_retry = '20ms' AND compaction = {{'class': 'UnifiedCompactionStrategy'}}"
         );
-        execute(session, create).await?;
+        create(session, text).await?;
     }
     Ok(!missing.is_empty())
+}
+
+/// Two hosts would give one table different ids. So all programs that create tables at the same time ask the same host.
+async fn create(session: &Session, text: String) -> Result<(), CassandraError> {
+    let cluster = session.get_cluster_state();
+    let first = cluster
+        .get_nodes_info()
+        .iter()
+        .filter(|host| host.is_connected())
+        .min_by_key(|host| host.host_id);
+    let mut statement = Statement::new(text);
+    statement.set_load_balancing_policy(first.map(only));
+    execute(session, statement)
+        .await
+        .map(drop)
+        .map_err(|error| CassandraError::NotCreated(cause_of(&error)))
 }
 
 async fn checked_tables(

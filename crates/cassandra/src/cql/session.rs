@@ -6,8 +6,12 @@ use std::time::Duration;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
+use scylla::cluster::Node;
 use scylla::deserialize::row::DeserializeRow;
-use scylla::errors::{ExecutionError, RequestAttemptError};
+use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
+use scylla::policies::load_balancing::{
+    LoadBalancingPolicy, NodeIdentifier, SingleTargetLoadBalancingPolicy,
+};
 use scylla::policies::speculative_execution::SimpleSpeculativeExecutionPolicy;
 use scylla::response::query_result::QueryResult;
 use scylla::statement::{Consistency, Statement};
@@ -72,8 +76,14 @@ fn explained(error: &str, has_tls: bool) -> CassandraError {
     } else {
         "check that this is the port for CQL; if it needs TLS, add ?sslrootcert=FILE"
     };
-    let cause = if has("sessionbuilder") { "it needs a login" } else { cause };
+    let message = cause.rsplit("Error message: ").next().unwrap_or(cause);
+    let cause = if has("sessionbuilder") { "it needs a login" } else { message };
     CassandraError::Connect { cause: cause.trim_end_matches('.').to_owned(), advice }
+}
+
+/// Sends a statement to this host alone.
+pub(super) fn only(host: &Arc<Node>) -> Arc<dyn LoadBalancingPolicy> {
+    SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(Arc::clone(host)), None)
 }
 
 pub(super) trait OwnedRow: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata> {}
@@ -103,6 +113,12 @@ pub(super) async fn execute(
 
 pub(super) fn failure(error: ExecutionError) -> StoreError {
     match error {
+        ExecutionError::LastAttemptError(RequestAttemptError::DbError(
+            DbError::Unauthorized,
+            message,
+        )) => unavailable(format!(
+            "{message}; GRANT it to the role (docs/operate/cassandra.md#required-settings)"
+        )),
         ExecutionError::LastAttemptError(RequestAttemptError::DbError(_, message)) => {
             unavailable(format!("Cassandra says: {message}"))
         }

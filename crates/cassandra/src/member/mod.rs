@@ -7,10 +7,9 @@ use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use store::{BoxFuture, Ended, Joining, Stopped, StoreFuture};
-use tokio::time::sleep;
 
 use crate::commit::writer;
-use crate::database::{Database, RETRY_AFTER};
+use crate::database::Database;
 use crate::error::CassandraError;
 use crate::membership::{heartbeats, moves};
 use crate::node::{End, Node};
@@ -30,6 +29,8 @@ impl CassandraStore {
         joining: &Joining,
         location: String,
     ) -> Result<Self, CassandraError> {
+        // Peers would take a member that waits here for one that they cannot reach.
+        let leases = heartbeats::Leases::settled(&database).await?;
         let id = database.tables.new_id();
         let join = |state: &mut State| {
             state.name = state.name.take().or_else(|| joining.cluster.clone());
@@ -51,7 +52,7 @@ impl CassandraStore {
         let store = Self { node: Node::new(id, database, queues), location };
         let node = &store.node;
         node.spawn(writer::run(Arc::clone(node), receivers.work, receivers.upkeep));
-        node.spawn(heartbeats::run(Arc::clone(node), receivers.heartbeats));
+        node.spawn(heartbeats::run(Arc::clone(node), receivers.heartbeats, leases));
         node.spawn(registry::run(Arc::clone(node), receivers.registry));
         node.spawn(checkpoint::run(Arc::clone(node)));
         node.spawn(garbage::run(Arc::clone(node)));
@@ -67,20 +68,6 @@ impl CassandraStore {
                 std::future::pending::<()>().await;
             }
             Stopped::Ended(Ended::Fenced)
-        })
-    }
-
-    /// Waits until each other member has sent a heartbeat, or its lease is over.
-    pub fn wait_for_signs_of_life(&self) -> StoreFuture<()> {
-        self.node.call(|node| async move {
-            let first = Arc::clone(&node.view.borrow());
-            for member in first.members.iter().filter(|member| member.id != node.id) {
-                while member.holds_lease() && node.view.borrow().member(member.id) == Some(member) {
-                    sleep(RETRY_AFTER).await;
-                    node.heartbeat().await?;
-                }
-            }
-            Ok(())
         })
     }
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 use store::backend::Reply;
 use store::{Lease, Member, View};
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 
-use crate::database::{Database, Heartbeat};
+use crate::database::{Database, Heartbeat, RETRY_AFTER};
 use crate::error::Result;
 use crate::node::{End, Findings, Node, Progress};
 use crate::state::State;
@@ -29,6 +29,22 @@ const POSTPONED_FOR: Duration = Duration::from_secs(1);
 pub(crate) struct Leases(BTreeMap<Uuid, (u64, Instant)>);
 
 impl Leases {
+    /// At first sight, the lease of a dead member holds, too. This waits until each has sent a heartbeat, or its lease is over.
+    pub(crate) async fn settled(database: &Database) -> Result<Self> {
+        let (state, mut leases) = (database.state().await?, Self::default());
+        leases.read(database, &state).await?;
+        let first = leases.0.clone();
+        while state
+            .members
+            .keys()
+            .any(|id| leases.0.get(id) == first.get(id) && !leases.is_over(id))
+        {
+            sleep(RETRY_AFTER).await;
+            leases.read(database, &state).await?;
+        }
+        Ok(leases)
+    }
+
     pub(crate) async fn read(&mut self, database: &Database, state: &State) -> Result<()> {
         let ids = state.members.keys().chain(state.holds.keys()).copied().collect();
         let lease = |(id, heartbeat): (Uuid, Heartbeat)| {
@@ -79,11 +95,15 @@ struct Heartbeats {
 }
 
 /// Callers that wait together share one heartbeat.
-pub(crate) async fn run(node: Arc<Node>, mut requests: UnboundedReceiver<Reply<()>>) {
+pub(crate) async fn run(
+    node: Arc<Node>,
+    mut requests: UnboundedReceiver<Reply<()>>,
+    leases: Leases,
+) {
     let mut task = Heartbeats {
         node,
         count: 0,
-        leases: Leases::default(),
+        leases,
         last_success: Instant::now(),
         pauses: BTreeMap::new(),
     };
