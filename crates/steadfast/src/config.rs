@@ -124,7 +124,7 @@ Examples:
   steadfast dev -f /data/app.db -n billing        another file, and a second namespace
   steadfast dev --in-memory --port 7300           keeps nothing; the web UI is on port 8300")]
     Dev(Box<Dev>),
-    /// Serve in production. Like `dev`, but you must say where the data is: in PostgreSQL, or in a SQLite file.
+    /// Serve in production. Like `dev`, but you must say where the data is: in PostgreSQL, Cassandra or SQLite.
     #[command(after_help = "\
 Examples:
   steadfast start --store postgres://steadfast@db.internal/app --ip 0.0.0.0 --auth
@@ -192,8 +192,7 @@ impl CommandLine {
         }
         if matches!(&line.command, Command::Serve(Serve::Start(dev)) if dev.in_memory || places.is_empty())
         {
-            let text =
-                "steadfast start needs --store postgres://USER@HOST/DATABASE or --db-filename FILE";
+            let text = "steadfast start needs --store postgres://USER@HOST/DATABASE, --store cassandra://HOSTS/KEYSPACE or --db-filename FILE";
             return Err(command.error(ErrorKind::MissingRequiredArgument, text));
         }
         Ok(Self { from_file, warnings: client_variables::conflicts(&matches), ..line })

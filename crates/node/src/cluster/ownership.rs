@@ -181,7 +181,7 @@ impl Ownership {
             if self.failed_fences == FAILED_FENCES_MAX {
                 tracing::warn!(
                     node = peer.name,
-                    "a node does not commit, but a transaction locks its row, so nobody can take its shards"
+                    "a node does not commit, but cannot be fenced, so nobody can take its shards; on PostgreSQL, a transaction may lock its row"
                 );
             }
             sleep(PAUSE).await;

@@ -36,7 +36,7 @@ pub(super) async fn watch(peers: Arc<Peers>) {
         if is_late && failed >= CHECKS && late.is_none() {
             late = Some(Instant::now() - CHECKS * CHECK_EVERY);
             tracing::warn!(
-                "commits hang; the database is away, or waits for a lock or a standby (steadfast runbook failing-node)"
+                "commits hang; the database is away, or waits for a lock, a standby or a quorum (steadfast runbook failing-node)"
             );
         }
         if let Some(since) = late.take_if(|_| !is_late) {

@@ -4,6 +4,7 @@ use cassandra::{CassandraAddress, FORMAT, Keyspace};
 use node::peers::{COLD_LEVEL, Contact};
 use store::{Member, Migration, PostgresAddress, PostgresError, PostgresStore};
 
+use super::context::remark;
 use super::error::{CommandError, Result};
 use crate::config::{FlagError, Migrate};
 use crate::error::ProcessError;
@@ -13,7 +14,7 @@ pub(super) async fn migrate(flags: &Migrate) -> Result<String> {
     if let Some(address) = flags.store.cassandra()? {
         return create_keyspace(flags, &address).await;
     }
-    let missing = "name the database with --store postgres://USER@HOST/DATABASE";
+    let missing = "name the database with --store postgres://USER@HOST/DATABASE or cassandra://HOSTS/KEYSPACE";
     let address = flags.store.postgres()?.ok_or(CommandError::Usage(missing))?;
     let needs_pack_index = !flags.buckets.urls()?.is_empty();
     let failed = |cause| ProcessError::Postgres { address: address.to_string(), cause };
@@ -45,6 +46,9 @@ async fn create_keyspace(flags: &Migrate, address: &CassandraAddress) -> Result<
         return Err(FlagError::NotOnCassandra("--cold-store").into());
     }
     let failed = |cause| ProcessError::Cassandra { address: address.to_string(), cause };
+    remark(
+        "Checking the hosts. New tables may take a minute, because all hosts must agree on each.\n",
+    );
     Ok(match Keyspace::create(address).await.map_err(failed)?.setup().is_new {
         true => format!("{address}: created the tables, with version {FORMAT}.\n"),
         false => format!("{address}: the tables have version {FORMAT} already.\n"),

@@ -38,11 +38,14 @@ async fn show(view: View) -> Result<Response, Failure> {
         section id="nodes" data-live { h2.head { "Shard ownership" } (nodes(&view, &cluster)) }
         @if cluster.is_cluster {
             div.cols {
-                section id="standbys" data-live {
-                    h2.head { "Database standbys" }
-                    @match &cluster.replication {
-                        Some(replication) => (standbys(replication)),
-                        None => p.soft { "Unknown: " (cluster.database_error) "." },
+                // Cassandra has no standbys. Its hosts are among the problems if they fail.
+                @if cluster.replication.is_some() || !cluster.database_error.is_empty() {
+                    section id="standbys" data-live {
+                        h2.head { "Database standbys" }
+                        @match &cluster.replication {
+                            Some(replication) => (standbys(replication)),
+                            None => p.soft { "Unknown: " (cluster.database_error) "." },
+                        }
                     }
                 }
                 section id="events" data-live { h2.head { "Cluster events" } (events(&view, &cluster)) }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use super::POOL_SIZE_MAX;
 
 const FORMS: &str = "give a URL such as postgres://USER@HOST/DATABASE, \
-    or pairs such as 'host=HOST user=USER dbname=DATABASE'";
+    or pairs such as 'host=HOST user=USER dbname=DATABASE'; for Cassandra, give cassandra://HOSTS/KEYSPACE";
 pub(super) const ESCAPE: &str =
     "write an @ in the password as %40, a ? as %3F and an & as %26, or use PGPASSWORD";
 pub(super) const QUOTE: &str =

@@ -23,7 +23,7 @@ pub(super) fn section(view: &View, report: &DescribeStorageResponse) -> Markup {
             @if let Some(cold) = &report.cold_store {
                 div.cols { (state(view, cold)) (packs(cold, report)) }
             } @else {
-                p.soft { "There is none. With " code.nw { "--cold-store" } ", the histories of closed runs move to object storage." }
+                p.soft { "There is none. With " code.nw { "--cold-store" } ", the histories of closed runs move to object storage. That needs SQLite or PostgreSQL." }
             }
         }
     }
