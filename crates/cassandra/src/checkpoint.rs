@@ -122,7 +122,7 @@ async fn sweep(tree: &Snapshot, rows_max: usize) -> Result<Vec<Entry>> {
 /// The checkpoint has begun with the entry at `position`, and ended with that at `end`.
 async fn trim(node: &Node, position: u64, end: u64) -> Result<()> {
     // A shard that is being handed over has missed the checkpoint, and needs the log until it has a new base.
-    drop(node.lock_moves().await?);
+    drop(node.database.in_time(node.lock_moves()).await?);
     node.log.set_first(position, end).await?;
     // A fencer that has sealed the log may have read the old position.
     if !is_planted(Fault::TrimWithoutSeal) && node.log.is_sealed().await? {

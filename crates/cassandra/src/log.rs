@@ -165,12 +165,9 @@ impl Log {
         self.read_with(Selection::Range, tail).await
     }
 
-    /// Asks all replicas if a quorum lacks confirmed entries, as it may after a host was replaced.
-    pub(crate) async fn fill_up(&self, tail: &mut Tail, confirmed: u64) -> Result<()> {
-        if tail.end() < confirmed || tail.lacks_checkpoint() {
-            self.read_with(Selection::AtAllReplicas, tail).await?;
-        }
-        Ok(())
+    /// As [`Self::read_on`]. After a host was replaced, a quorum may lack confirmed entries.
+    pub(crate) async fn read_on_at_all_replicas(&self, tail: &mut Tail) -> Result<bool> {
+        self.read_with(Selection::AtAllReplicas, tail).await
     }
 
     async fn read_with(

@@ -96,10 +96,13 @@ async fn still_state(
             let first = log.start().await?.first;
             let confirmed = heartbeats.get(&log.member).map_or(0, |last| last.confirmed);
             if !has_grown && (tail.end() < first.max(confirmed) || tail.lacks_checkpoint()) {
-                return Err(unavailable(format!(
-                    "the log of the node {} lacks entries",
-                    log.member
-                )));
+                let lacking =
+                    || unavailable(format!("the log of the node {} lacks entries", log.member));
+                return log
+                    .read_on_at_all_replicas(tail)
+                    .await?
+                    .then_some(true)
+                    .ok_or_else(lacking);
             }
             Ok(has_grown)
         }),

@@ -147,8 +147,9 @@ impl Hosts {
         match Vec::from_iter(down.map(|host| host.node.address.to_string())) {
             down if down.len() < 2 => error,
             down => unavailable(format!(
-                "Cassandra has no quorum, because these hosts do not answer: {}",
-                down.join(", ")
+                "the hosts {} are down, which may leave no quorum ({})",
+                down.join(", "),
+                cause_of(&error)
             )),
         }
     }

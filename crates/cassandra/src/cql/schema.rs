@@ -7,7 +7,7 @@ use scylla::statement::Statement;
 
 use super::session::{execute, only, rows};
 use crate::address::CassandraAddress;
-use crate::error::CassandraError::{self, NoTables, Setting};
+use crate::error::CassandraError::{self, NoTables, NotCreated, Setting};
 use crate::error::cause_of;
 
 const REPLICAS: usize = 3;
@@ -151,10 +151,9 @@ async fn create(session: &Session, text: String) -> Result<(), CassandraError> {
         .min_by_key(|host| host.host_id);
     let mut statement = Statement::new(text);
     statement.set_load_balancing_policy(first.map(only));
-    execute(session, statement)
-        .await
-        .map(drop)
-        .map_err(|error| CassandraError::NotCreated(cause_of(&error)))
+    execute(session, statement).await.map_err(|error| NotCreated(cause_of(&error)))?;
+    // The driver waits by itself only if the statement has changed something.
+    session.await_schema_agreement().await.map(drop).map_err(|error| NotCreated(error.to_string()))
 }
 
 async fn checked_tables(

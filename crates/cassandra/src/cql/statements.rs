@@ -89,8 +89,9 @@ impl Preparer<'_> {
         let select = |condition: &str| {
             self.prepare(format!("SELECT key, value, WRITETIME(value) FROM {table} WHERE part = ? AND {condition}"), SPECULATE_AFTER)
         };
+        // INSERT would add a marker of the row, which counts as a tombstone when it has expired.
         let put = format!(
-            "INSERT INTO {table} (part, key, value) VALUES (?, ?, ?) USING TIMESTAMP ? AND TTL ?"
+            "UPDATE {table} USING TIMESTAMP ? AND TTL ? SET value = ? WHERE part = ? AND key = ?"
         );
         let mut at_one_replica = select("key = ?").await?;
         at_one_replica.set_consistency(Consistency::LocalOne);
@@ -181,11 +182,11 @@ impl Prepared {
         let put = &self.of(partition.table).put;
         let row = |cell: Cell| {
             (
-                partition.name.clone(),
-                cell.key,
-                cell.value,
                 cell.timestamp,
                 time_to_live.cast_signed(),
+                cell.value,
+                partition.name.clone(),
+                cell.key,
             )
         };
         let rows = Vec::from_iter(cells.into_iter().map(row));

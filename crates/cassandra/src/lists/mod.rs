@@ -11,7 +11,7 @@ pub(crate) mod list;
 mod plan;
 mod spans;
 
-use std::sync::atomic::Ordering::Relaxed;
+use std::cell::Cell;
 use std::time::Duration;
 
 use store::StoreError;
@@ -19,19 +19,21 @@ use tokio::time::timeout;
 
 use crate::database::Database;
 use crate::error::Result;
+use crate::tree::READS_OF_QUERY;
 
 /// Well below the time for which replaced pages stay.
 const TIME_MAX: Duration = Duration::from_secs(20);
-/// A node that reads fewer pages in that time has waited for the database. Otherwise, the query has too much to read.
+/// A query that reads fewer pages in that time has waited for the database. Otherwise, it has too much to read.
 const PAGES_MIN: u64 = 1000;
 
 async fn within_time_limit<T>(
     database: &Database,
     query: impl Future<Output = Result<T>>,
 ) -> Result<T> {
-    let before = database.pages.reads.load(Relaxed);
-    timeout(TIME_MAX, query).await.unwrap_or_else(|_| {
-        if database.pages.reads.load(Relaxed) - before < PAGES_MIN {
+    let counted =
+        async { timeout(TIME_MAX, query).await.map_err(|_| READS_OF_QUERY.with(Cell::get)) };
+    READS_OF_QUERY.scope(Cell::new(0), counted).await.unwrap_or_else(|pages| {
+        if pages < PAGES_MIN {
             return Err(database.timed_out());
         }
         let cause = format!(

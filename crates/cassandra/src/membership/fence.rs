@@ -2,19 +2,23 @@
 //! once, and any of them may die at any step.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use crate::concurrency::{STATEMENTS, concurrently};
 use crate::database::{Database, Heartbeat};
 use crate::error::{Result, unavailable};
-use crate::log::Tail;
+use crate::log::{Log, Tail};
 use crate::node::Node;
 use crate::plant::{Fault, is_planted};
 use crate::shard::Shard;
 use crate::state::State;
 use crate::sync::lock;
+
+/// A frozen host delays a takeover by this.
+const ALL_REPLICAS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Spares a member that has sent a heartbeat since the one with this count.
 pub(crate) async fn fence(node: Arc<Node>, member: Uuid, count: u64) -> Result<()> {
@@ -43,8 +47,7 @@ pub(crate) async fn remove(node: &Arc<Node>, member: Uuid, count: u64) -> Result
     log.seal().await?;
     let last = database.heartbeats(vec![member]).await?.remove(&member).unwrap_or_default();
     let lease_end = (last.count != count).then(|| sleep(last.lease));
-    let mut tail = log.read().await?;
-    log.fill_up(&mut tail, last.confirmed).await?;
+    let mut tail = read_sealed(database, &log, last).await?;
     let state = agree_on_end(database, member, &tail, last).await?;
     if !is_planted(Fault::NoAgreementOnEnd) {
         let Some(end) = state.members.get(&member).and_then(|joined| joined.log_end) else {
@@ -67,6 +70,17 @@ pub(crate) async fn remove(node: &Arc<Node>, member: Uuid, count: u64) -> Result
     let (database, rows) = (Arc::clone(database), last.trimmed..tail.end());
     node.spawn(async move { database.retry(|| log.delete(rows.clone())).await });
     Ok(())
+}
+
+/// It asks all replicas, but needs them only if a quorum lacks entries that are known to be confirmed.
+async fn read_sealed(database: &Database, log: &Log, last: Heartbeat) -> Result<Tail> {
+    let mut tail = log.read().await?;
+    drop(timeout(ALL_REPLICAS_TIMEOUT, log.read_on_at_all_replicas(&mut tail)).await);
+    let is_short = tail.end() < last.confirmed || tail.lacks_checkpoint();
+    if is_short && database.state().await?.members.contains_key(&log.member) {
+        log.read_on_at_all_replicas(&mut tail).await?;
+    }
+    Ok(tail)
 }
 
 /// An entry that was never confirmed may reach one fencer and not the other. The first one decides.

@@ -119,7 +119,6 @@ async fn dead_owner(cluster: &Cluster, shard: u32) -> uuid::Uuid {
         sleep(Duration::from_secs(6)).await;
         member.store.commit(step(shard, member.open(shard).await, seq)).await.unwrap();
     }
-    member.store.heartbeat().await.unwrap();
     member.store.id()
 }
 

@@ -18,7 +18,7 @@ mod tests;
 pub(crate) use self::entry::Entry;
 pub(crate) use self::merged::Merged;
 pub(crate) use self::page::{Blob, Link, PageId, Size};
-pub(crate) use self::pages::{Pages, Series};
+pub(crate) use self::pages::{Pages, READS_OF_QUERY, Series};
 pub(crate) use self::range::{KeyRange, after, prefixed};
 pub(crate) use self::rewrite::{Rewritten, rewrite};
 pub(crate) use self::snapshot::Snapshot;

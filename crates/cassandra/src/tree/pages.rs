@@ -1,5 +1,6 @@
 //! Reads, writes and deletes pages, with a cache. A page never changes, so the cache and any one replica are never stale.
 
+use std::cell::Cell;
 use std::hash::{BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -23,6 +24,11 @@ use crate::tuning::Tuning;
 const ROW: Bytes = Bytes::from_static(&[0]);
 /// Pages are written out of order, but an interrupted series has no gap of this length, except in a very large blob.
 const GAP_MAX: u32 = 32;
+
+tokio::task_local! {
+    /// How many pages the present query has asked the database for.
+    pub(crate) static READS_OF_QUERY: Cell<u64>;
+}
 
 #[derive(Clone)]
 struct ByMemory;
@@ -68,6 +74,7 @@ impl Pages {
 
     async fn fetch(&self, id: PageId) -> Result<Bytes> {
         self.reads.fetch_add(1, Relaxed);
+        let _ = READS_OF_QUERY.try_with(|count| count.set(count.get() + 1));
         let nearest = self.tables.read(partition(id), Selection::AtOneReplica(ROW)).await;
         if let Some(cell) = nearest.unwrap_or_default().pop() {
             return Ok(cell.value);
@@ -78,7 +85,7 @@ impl Pages {
         let anywhere =
             self.tables.read(partition(id), Selection::AtAllReplicas(prefixed(&ROW))).await;
         let missing = || unavailable(format!("the page {}/{} is missing", id.series, id.number));
-        anywhere.unwrap_or_default().pop().map(|cell| cell.value).ok_or_else(missing)
+        anywhere?.pop().map(|cell| cell.value).ok_or_else(missing)
     }
 
     async fn fetch_from_quorum(&self, id: PageId) -> Result<Option<Bytes>> {
