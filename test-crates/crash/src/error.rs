@@ -5,8 +5,6 @@ use std::io;
 use proto::Request;
 use tonic::Status;
 
-use crate::kill_loop::chaos::Fault;
-
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The server program does not exist.
@@ -45,8 +43,8 @@ pub enum Error {
     #[error("--cassandra: {0}")]
     Ring(String),
     /// The fault belongs to another database.
-    #[error("--faults: {0:?} does not exist with this database")]
-    NoSuchFault(Fault),
+    #[error("--faults: {0} does not exist with this database")]
+    NoSuchFault(String),
     /// The store cannot be read.
     #[error(transparent)]
     Store(#[from] store::StoreError),

@@ -88,7 +88,7 @@ impl Plan {
     fn kinds(&self, of_database: &[Fault]) -> Result<Vec<Fault>, Error> {
         let all = [&Fault::OF_NODES, of_database].concat();
         match self.faults.iter().find(|fault| !all.contains(fault)) {
-            Some(fault) => Err(Error::NoSuchFault(*fault)),
+            Some(fault) => Err(Error::NoSuchFault(format!("{fault:?}"))),
             None if self.faults.is_empty() => Ok(all),
             None => Ok(self.faults.clone()),
         }
@@ -223,7 +223,7 @@ async fn harm_nodes(
         Fault::Unreachable => node.from_peers.cut(true),
         Fault::Split => nodes.iter().for_each(|node| node.from_peers.cut(true)),
         Fault::NoDatabase => node.cut_from_database(true),
-        _ => return Err(Error::NoSuchFault(fault)),
+        _ => return Err(Error::NoSuchFault(format!("{fault:?}"))),
     }
     Ok(())
 }
