@@ -193,7 +193,7 @@ pub(super) const SUITES: &[Suite] = &[
     suite("cassandra/typescript-sdk", Nightly, Exclusive, &[LINUX, JAVA, OPENSSL],
         "tests/cassandra/run --cassandra --three-nodes tests/sdk/typescript/run"),
     suite("cassandra/go-java", Nightly, Exclusive, &[LINUX, JAVA, GO, OPENSSL],
-        "tests/cassandra/run --cassandra --three-nodes sh -c 'tests/sdk/go/run -v && tests/sdk/java/run'"),
+        "tests/cassandra/run --cassandra --three-nodes sh -ec 'tests/sdk/go/run -v; tests/sdk/java/run'"),
     suite("cassandra/bullmq", Nightly, Exclusive, &[LINUX, JAVA],
         "tests/cassandra/run --cassandra --three-nodes node --test --test-concurrency=3 clients/bullmq/test/*.test.js"),
     suite("cassandra/functions", Nightly, Exclusive, &[LINUX, JAVA],
