@@ -67,7 +67,7 @@ fn explained(error: &str, has_tls: bool) -> CassandraError {
     let has = |word: &str| cause.to_lowercase().contains(word);
     let advice = if has("authenticat") {
         "name the user in the URL, and give the password in CASSANDRA_PASSWORD or with ?password_file="
-    } else if has("certificate") {
+    } else if has("certificate") || has("fatal alert") {
         "check sslrootcert, sslcert and sslkey; verify-full needs the IP address of each host in its certificate"
     } else if has("refused") || has("resolve") || has("timeout") {
         "check the hosts and their ports; one without a port has 9042"
