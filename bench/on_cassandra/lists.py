@@ -35,26 +35,28 @@ FILTERS = [
     "Customer = 'nobody'",
     "Customer = 'customer-7' AND ExecutionStatus = 'Running'",
     "StartTime < '{early}'",
+    "StartTime > '{late}'",
     "CloseTime < '{early}'",
     "HistoryLength > 1000",
 ]
-QUERIES = [("List", query) for query in FILTERS] + [("Count", query) for query in [*FILTERS, "GROUP BY ExecutionStatus"]]
+ORDERS = ["ORDER BY StartTime", "ORDER BY CloseTime DESC"]
+QUERIES = [("List", query) for query in FILTERS + ORDERS] + [("Count", query) for query in [*FILTERS, "GROUP BY ExecutionStatus"]]
 
 
 def measure(stage: Stage, options: argparse.Namespace) -> None:
     with stage.nodes() as [node]:
-        early = fill(stage, node, options.runs)
+        times = fill(stage, node, options.runs)
         head("after the fill", "query", "first, ms", "median, ms", "memory, MiB", "answer")
         for verb, query in QUERIES:
-            time_query(node, verb, query.format(early=early), options.views)
+            time_query(node, verb, query.format(**times), options.views)
     head("each after a restart", "query", "first, ms", "median, ms", "memory, MiB", "answer")
     for verb, query in QUERIES:
         with stage.nodes() as [node]:
-            time_query(node, verb, query.format(early=early), 1)
+            time_query(node, verb, query.format(**times), 1)
 
 
-def fill(stage: Stage, node: Node, runs: int) -> str:
-    """Returns the time at which the first part was stored."""
+def fill(stage: Stage, node: Node, runs: int) -> dict[str, str]:
+    """Returns the times at which the first part was stored, and the last one was begun."""
     node.client("UpdateNamespace", config={"workflow_execution_retention_ttl": seconds(30 * 86400)})
     node.client("AddSearchAttributes", search_attributes={"Customer": "INDEXED_VALUE_TYPE_KEYWORD"})
     head("runs", "a second", "anonymous memory, MiB")
@@ -70,7 +72,7 @@ def fill(stage: Stage, node: Node, runs: int) -> str:
         stage.load(node, "zero", size - len(made), 300, "--eager")
         ends.append(datetime.now(UTC).isoformat(timespec="seconds"))
         row((part + 1) * size, round(size / (time.monotonic() - began)), node.anonymous_mib())
-    return ends[0]
+    return {"early": ends[0], "late": ends[-2]}
 
 
 def time_query(node: Node, verb: str, query: str, views: int) -> None:

@@ -1,7 +1,7 @@
 //! Runs statements side by side, with a limit.
 
 use futures_util::future::BoxFuture;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 
 use crate::error::Result;
 
@@ -15,5 +15,16 @@ where
     F: Future<Output = Result<T>> + Send + 'a,
     I: IntoIterator<Item = F>,
 {
-    Box::pin(stream::iter(Vec::from_iter(futures)).buffered(limit).try_collect())
+    let numbered = |(index, future): (usize, F)| future.map_ok(move |result| (index, result));
+    let futures = Vec::from_iter(futures.into_iter().enumerate().map(numbered));
+    // With `buffered`, the hits of the cache behind a miss would take up the limit.
+    let results = stream::iter(futures).buffer_unordered(limit).try_collect();
+    Box::pin(results.map_ok(in_order))
+}
+
+/// The numbers count from 0, without a gap.
+fn in_order<T>(numbered: Vec<(usize, T)>) -> Vec<T> {
+    let mut places = Vec::from_iter(numbered.iter().map(|_| None));
+    numbered.into_iter().for_each(|(index, result)| places[index] = Some(result));
+    places.into_iter().flatten().collect()
 }

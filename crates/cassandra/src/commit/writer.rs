@@ -1,5 +1,6 @@
 //! The task that appends to the node's log (docs/internals/cassandra.md#a-commit).
 
+use std::borrow::Cow;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -218,9 +219,9 @@ async fn check_seal(node: &Node) -> Result<()> {
 }
 
 async fn write_notes(node: &Node, notes: &NoteWrites) {
-    let mut notes = notes.clone();
+    let mut notes = Cow::Borrowed(notes);
     if is_planted(Fault::TimestampsOfClock) {
-        notes.timestamp = node.database.now();
+        notes.to_mut().timestamp = node.database.now();
     }
     node.database.retry(|| notes.write(&*node.database.tables)).await;
 }

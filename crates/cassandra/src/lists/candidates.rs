@@ -1,12 +1,14 @@
 //! Reads the spans of several plans as one sequence, in an order that follows from the positions of the runs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 
-use filter::{Column, Filter, Order, Value, ties_descend};
-use store::backend::{Attributes, Cursor, Listed};
+use filter::Filter;
+use store::backend::{Attributes, Listed};
 
 use super::known::Known;
-use super::plan::Plan;
+use super::plan::{Plan, Shortcut};
+use super::ranking::{Rank, Ranking};
 use super::spans::Span;
 use crate::codec::{Digest, digest_of};
 use crate::concurrency::{STATEMENTS, concurrently};
@@ -20,49 +22,6 @@ use crate::tree::{Entry, Snapshot};
 pub(super) const STEP_MAX: usize = 16_384;
 const ORDERED_STEP_MAX: usize = 256;
 
-/// The least comes first.
-type Rank = ([i128; 2], u128);
-
-/// An order by the start time, the close time, or both.
-#[derive(Clone, Copy)]
-pub(super) struct Ranking<'a>(pub &'a Order);
-
-impl<'a> Ranking<'a> {
-    pub(super) fn of(order: &'a Order) -> Option<Self> {
-        let is_by_times =
-            order.by.iter().all(|by| matches!(by.column, Column::StartTime | Column::CloseTime));
-        (is_by_times && order.by.len() <= 2).then_some(Self(order))
-    }
-
-    fn rank(self, position: Position) -> Rank {
-        let mut times = [0; 2];
-        for (rank, by) in times.iter_mut().zip(&self.0.by) {
-            let sign = if by.descending { -1 } else { 1 };
-            *rank = match by.column {
-                Column::StartTime => sign * i128::from(position.start_time),
-                _ if position.close_time == Position::OPEN && !self.0.is_default => i128::MAX,
-                _ => sign * i128::from(position.close_time),
-            };
-        }
-        let run = position.run_id.as_u128();
-        (times, if ties_descend(&self.0.by) { !run } else { run })
-    }
-
-    /// A position with the rank of a cursor.
-    pub(super) fn position(self, cursor: &Cursor) -> Position {
-        let mut position =
-            Position { close_time: Position::OPEN, start_time: 0, run_id: cursor.run_id };
-        for (by, value) in self.0.by.iter().zip(&cursor.values) {
-            match (&by.column, value) {
-                (Column::StartTime, Value::Int(time)) => position.start_time = *time,
-                (_, Value::Int(time)) => position.close_time = *time,
-                _ => {}
-            }
-        }
-        position
-    }
-}
-
 /// A run that its index entry does not rule out.
 pub(super) struct Candidate<'a> {
     pub tree: &'a Snapshot,
@@ -74,6 +33,7 @@ struct Source<'a> {
     plan: &'a Plan<'a>,
     plan_index: usize,
     span: &'a Span<'a>,
+    shortcut: Option<&'a Shortcut<'a>>,
     after: Option<Position>,
     step: usize,
     ready: BTreeMap<Rank, Candidate<'a>>,
@@ -81,39 +41,52 @@ struct Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    /// Finds the next `step` candidates. Unless the span has the order of the list, that takes a pass over all of it.
     async fn refill(&mut self, ranking: Ranking<'_>) -> Result<()> {
-        let mut range = self.span.range.clone();
-        let prefix = self.span.prefix.as_ref().filter(|_| ranking.0.is_default);
-        if let Some((prefix, after)) = prefix.zip(self.after) {
-            range.end = range.end.min(after.key(prefix));
+        while self.read_step(ranking).await?.is_break() {
+            self.shortcut = None;
+            self.ready.clear();
         }
-        let step = if prefix.is_some() {
-            self.step.min(ORDERED_STEP_MAX)
-        } else {
-            STEP_MAX.min(32 * self.step)
-        };
-        let after = self.after.map(|position| ranking.rank(position));
-        let mut rows = self.plan.tree.scan(range).reversed_if(true);
-        while (prefix.is_none() || self.ready.len() < step)
-            && let Some(row) = rows.next().await?
-        {
-            let Some(candidate) = self.candidate(&row).await? else { continue };
-            let rank = ranking.rank(candidate.position);
-            if Some(rank) > after
-                && self.ready.insert(rank, candidate).is_none()
-                && self.ready.len() > step
-            {
-                self.ready.pop_last();
-            }
-        }
-        self.is_exhausted = self.ready.len() < step;
         self.after = self.ready.last_key_value().map(|(_, last)| last.position);
         self.step = STEP_MAX.min(4 * self.step);
         Ok(())
     }
 
-    async fn candidate(&self, row: &Entry) -> Result<Option<Candidate<'a>>> {
+    /// Finds the next candidates. Unless the span has the order of the list, that takes a pass over all of it. It breaks off
+    /// if the shortcut is too long, or would need the rows of its runs.
+    async fn read_step(&mut self, ranking: Ranking<'_>) -> Result<ControlFlow<()>> {
+        let span = self.shortcut.map_or(self.span, |shortcut| &shortcut.span);
+        let is_ordered = span.is_sorted_by(ranking.time());
+        let step =
+            if is_ordered { self.step.min(ORDERED_STEP_MAX) } else { STEP_MAX.min(32 * self.step) };
+        let after = self.after.map(|position| ranking.rank(position));
+        let range = ranking.rest(span, self.after);
+        let mut rows = self.plan.tree.scan(range).reversed_if(ranking.is_descending());
+        for count in 0.. {
+            let Some(row) = rows.next().await? else { break };
+            let candidate = self.candidate(span, &row).await?;
+            let is_undecided = |it: &Candidate<'_>| it.known.matches(self.plan.filter).is_none();
+            if let Some(shortcut) = self.shortcut
+                && (count > shortcut.rows_max || candidate.as_ref().is_some_and(is_undecided))
+            {
+                return Ok(ControlFlow::Break(()));
+            }
+            let Some(candidate) = candidate else { continue };
+            let rank = ranking.rank(candidate.position);
+            match self.ready.keys().next_back().filter(|_| self.ready.len() == step) {
+                Some(last) if is_ordered && ranking.has_passed(rank, *last) => break,
+                Some(last) if rank > *last => {}
+                _ if Some(rank) <= after => {}
+                _ => drop(self.ready.insert(rank, candidate)),
+            }
+            if self.ready.len() > step {
+                self.ready.pop_last();
+            }
+        }
+        self.is_exhausted = self.ready.len() < step;
+        Ok(ControlFlow::Continue(()))
+    }
+
+    async fn candidate(&self, span: &Span<'a>, row: &Entry) -> Result<Option<Candidate<'a>>> {
         let Plan { tree, filter, counters, .. } = self.plan;
         let (position, group): (_, Digest) = if row.key[0] == Tag::Run as u8 {
             let run: Run = tree.decoded(row).await?;
@@ -122,8 +95,7 @@ impl<'a> Source<'a> {
             (Position::in_key(&row.key), tree.decoded(row).await?)
         };
         let Some(counter) = counters.get(&group) else { return Ok(None) };
-        let known =
-            Known { group: &counter.group, position: Some(position), proven: self.span.proves };
+        let known = Known { group: &counter.group, position: Some(position), proven: span.proves };
         Ok((known.matches(filter) != Some(false)).then_some(Candidate { tree, position, known }))
     }
 }
@@ -151,6 +123,7 @@ impl<'a> Candidates<'a> {
                 plan,
                 plan_index,
                 span,
+                shortcut: plan.shortcut.as_ref(),
                 after,
                 step,
                 ready: BTreeMap::new(),

@@ -7,9 +7,10 @@ use serde::{Deserialize, Serialize};
 use store::backend::{Counts, Listed};
 use uuid::Uuid;
 
-use super::candidates::{Candidates, Ranking, STEP_MAX};
+use super::candidates::{Candidates, STEP_MAX};
 use super::known::Known;
 use super::plan::{Counters, counters, plan};
+use super::ranking::Ranking;
 use super::within_time_limit;
 use crate::concurrency::concurrently;
 use crate::error::Result;
@@ -68,7 +69,7 @@ impl Count {
         groups: Counters,
         counts: &mut Counts<'_>,
     ) -> Result<()> {
-        let plans = [plan(tree, self.namespace, &self.filter, groups).await?];
+        let plans = [plan(tree, self.namespace, &self.filter, groups, None).await?];
         let order = Order::new(&[])?;
         let mut candidates = Candidates::new(&plans, Ranking(&order), None, STEP_MAX).await?;
         let group_of = |run: &Listed<'_>| run.values(&self.group_by);

@@ -8,8 +8,9 @@ use store::backend::{Cursor, Listed};
 use store::{ExecutionKey, Page, Row};
 use uuid::Uuid;
 
-use super::candidates::{Candidates, Ranking};
+use super::candidates::Candidates;
 use super::plan::{counters, plan};
+use super::ranking::Ranking;
 use super::within_time_limit;
 use crate::concurrency::{STATEMENTS, concurrently};
 use crate::error::Result;
@@ -73,17 +74,15 @@ impl List {
     /// Unless the candidates come in the order of the list, it must examine all of them.
     async fn find(&self, shards: &[Shard]) -> Result<Found> {
         let Self { namespace, filter, .. } = self;
-        let plans = concurrently(
-            STATEMENTS,
-            shards.iter().map(|Shard { tree, .. }| async move {
-                plan(tree, *namespace, filter, counters(tree, *namespace, filter).await?).await
-            }),
-        );
-        let plans = plans.await?;
         let (order, default) = (Order::new(&self.order)?, Order::new(&[])?);
         let ranking = Ranking::of(&order);
         let after =
             ranking.zip(self.after.as_ref()).map(|(ranking, cursor)| ranking.position(cursor));
+        let plans = shards.iter().map(|Shard { tree, .. }| async move {
+            let groups = counters(tree, *namespace, filter).await?;
+            plan(tree, *namespace, filter, groups, ranking.map(Ranking::time)).await
+        });
+        let plans = concurrently(STATEMENTS, plans).await?;
         let mut wanted = self.count.min(EXAMINED_MAX);
         let mut candidates =
             Candidates::new(&plans, ranking.unwrap_or(Ranking(&default)), after, 4).await?;

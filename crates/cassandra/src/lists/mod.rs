@@ -9,6 +9,7 @@ pub(crate) mod count;
 mod known;
 pub(crate) mod list;
 mod plan;
+mod ranking;
 mod spans;
 
 use std::cell::Cell;

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use uuid::Uuid;
 
 use super::known::Known;
-use super::spans::{Scope, Span};
+use super::spans::{Scope, Span, Time};
 use crate::codec::Digest;
 use crate::concurrency::concurrently;
 use crate::error::Result;
@@ -19,7 +19,7 @@ use crate::tree::{Snapshot, prefixed};
 const SPAN_COST: u64 = 2;
 /// The index of all runs decides on their groups just as well, so the spans of groups must save whole pages.
 const GROUP_SPAN_COST: u64 = 100;
-/// A span that is not in the default order is read whole, even for a first page.
+/// A span that is not in the order of the list is read whole, even for a first page.
 const UNORDERED_FACTOR: u64 = 3;
 
 pub(super) type Counters = BTreeMap<Digest, Counter>;
@@ -30,6 +30,15 @@ pub(super) struct Plan<'a> {
     /// Runs of other groups are left out.
     pub counters: Counters,
     pub spans: Vec<Span<'a>>,
+    pub shortcut: Option<Shortcut<'a>>,
+}
+
+/// All runs in the order of the list, to be tried before a span that must be read whole. Sizes cannot tell which is faster:
+/// the runs that began today are at the top of the list, and as many of last week are far down.
+pub(super) struct Shortcut<'a> {
+    pub span: Span<'a>,
+    /// It is given up after so many rows.
+    pub rows_max: u64,
 }
 
 /// The groups of a namespace that may have matches.
@@ -50,46 +59,78 @@ pub(super) async fn counters(
     Ok(counters)
 }
 
+/// `time` decides first in the order of the list. Without it, all matches are needed.
 pub(super) async fn plan<'a>(
     tree: &'a Snapshot,
     namespace: Uuid,
     filter: &'a Filter,
     counters: Counters,
+    time: Option<Time>,
 ) -> Result<Plan<'a>> {
     let groups = Vec::from_iter(counters.values().map(|counter| &counter.group));
-    let planner = Planner { tree, scope: Scope::new(namespace, filter, &groups) };
-    let runs: u64 = counters.values().map(|counter| counter.runs).sum();
-    let mut best = planner.priced(planner.scope.all()).await?;
-    let cost = runs + GROUP_SPAN_COST * counters.len() as u64;
-    if cost < best.cost {
-        let spans =
-            counters.keys().map(|group| planner.scope.ordered(index::group_field(group), None));
-        best = Choice { spans: spans.collect(), cost };
+    let planner = Planner { tree, time, scope: Scope::new(namespace, filter, &groups) };
+    let mut best = planner.priced(planner.scope.all(Time::Close)).await?;
+    best = best.or_cheaper(planner.by_groups(&counters));
+    if time == Some(Time::Start) || planner.scope.has_bounded_start() {
+        best = best.or_cheaper(planner.priced(planner.scope.all(Time::Start)).await?);
     }
-    let spans = planner.cheapest(filter, best.cost).await?.unwrap_or(best).spans;
-    Ok(Plan { tree, filter, counters, spans })
+    let Choice { spans, unordered_rows, .. } =
+        planner.cheapest(filter, best.cost).await?.unwrap_or(best);
+    let shortcut = time.filter(|_| spans.len() == 1 && unordered_rows > 0).and_then(|time| {
+        let [span] = planner.scope.all(time).try_into().ok()?;
+        Some(Shortcut { span, rows_max: unordered_rows / UNORDERED_FACTOR })
+    });
+    Ok(Plan { tree, filter, counters, spans, shortcut })
 }
 
 #[derive(Default)]
 struct Choice<'a> {
     spans: Vec<Span<'a>>,
     cost: u64,
+    /// The rows of those spans that are not in the order of the list.
+    unordered_rows: u64,
+}
+
+impl Choice<'_> {
+    fn or_cheaper(self, other: Self) -> Self {
+        if other.cost < self.cost { other } else { self }
+    }
+
+    fn add(&mut self, other: Self) {
+        self.spans.extend(other.spans);
+        self.cost += other.cost;
+        self.unordered_rows += other.unordered_rows;
+    }
 }
 
 struct Planner<'p> {
     tree: &'p Snapshot,
+    time: Option<Time>,
     scope: Scope<'p>,
 }
 
 impl Planner<'_> {
+    fn single<'a>(&self, span: Span<'a>, rows: u64, fixed_cost: u64) -> Choice<'a> {
+        let is_ordered = self.time.is_none_or(|time| span.is_sorted_by(time));
+        let (factor, unordered_rows) = if is_ordered { (1, 0) } else { (UNORDERED_FACTOR, rows) };
+        Choice { spans: vec![span], cost: fixed_cost + factor * rows, unordered_rows }
+    }
+
+    fn by_groups<'a>(&self, counters: &Counters) -> Choice<'a> {
+        let mut choice = Choice::default();
+        for (group, counter) in counters {
+            let span = self.scope.sorted(index::group_field(group), Time::Close, None);
+            choice.add(self.single(span, counter.runs, GROUP_SPAN_COST));
+        }
+        choice
+    }
+
     async fn priced<'a>(&self, spans: Vec<Span<'a>>) -> Result<Choice<'a>> {
         let sizes =
             concurrently(4, spans.iter().map(|span| self.tree.estimate(&span.range))).await?;
         let mut choice = Choice::default();
         for (span, size) in spans.into_iter().zip(sizes).filter(|(_, size)| size.rows > 0) {
-            choice.cost +=
-                SPAN_COST + size.rows * if span.prefix.is_some() { 1 } else { UNORDERED_FACTOR };
-            choice.spans.push(span);
+            choice.add(self.single(span, size.rows, SPAN_COST));
         }
         Ok(choice)
     }
@@ -118,8 +159,7 @@ impl Planner<'_> {
                         let Some(choice) = self.cheapest(part, limit - all.cost).await? else {
                             return Ok(None);
                         };
-                        all.cost += choice.cost;
-                        all.spans.extend(choice.spans);
+                        all.add(choice);
                     }
                     Ok(Some(all))
                 }

@@ -15,16 +15,35 @@ use crate::tree::{KeyRange, prefixed};
 /// A range of the index, or the row of one run.
 pub(super) struct Span<'a> {
     pub range: KeyRange,
-    /// What comes before the position, if that is the same in all its keys. Then it is in the default order.
-    pub prefix: Option<Bytes>,
+    pub sorted: Option<Sorted>,
     /// A condition that holds for all its runs.
     pub proves: Option<&'a Filter>,
+}
+
+impl Span<'_> {
+    pub(super) fn is_sorted_by(&self, time: Time) -> bool {
+        self.sorted.as_ref().is_some_and(|it| it.by == time)
+    }
+}
+
+/// All keys of a span have this prefix, and then this time.
+pub(super) struct Sorted {
+    pub prefix: Bytes,
+    pub by: Time,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Time {
+    Start,
+    /// It begins a [`Position`], so the span is in the default order.
+    Close,
 }
 
 /// Where the matches of a filter can be.
 pub(super) struct Scope<'g> {
     namespace: Uuid,
     divisions: BTreeSet<Option<&'g str>>,
+    start_times: RangeInclusive<i64>,
     close_times: RangeInclusive<i64>,
 }
 
@@ -40,23 +59,34 @@ impl<'g> Scope<'g> {
         let low = if groups.iter().all(|group| group.is_open) { Position::OPEN } else { i64::MIN };
         let high = Position::OPEN - i64::from(!groups.iter().any(|group| group.is_open));
         let divisions = groups.iter().map(|group| group.division.as_deref()).collect();
-        Self { namespace, divisions, close_times: narrowed(low..=high, filter) }
+        Self {
+            namespace,
+            divisions,
+            start_times: narrowed(i64::MIN..=i64::MAX, &Column::StartTime, filter),
+            close_times: narrowed(low..=high, &Column::CloseTime, filter),
+        }
     }
 
-    pub(super) fn ordered<'a>(&self, prefix: Bytes, proves: Option<&'a Filter>) -> Span<'a> {
-        let range = between(
-            &prefix,
-            &ordered(*self.close_times.start()),
-            &ordered(*self.close_times.end()),
-        );
-        Span { range, prefix: Some(prefix), proves }
+    pub(super) fn sorted<'a>(
+        &self,
+        prefix: Bytes,
+        by: Time,
+        proves: Option<&'a Filter>,
+    ) -> Span<'a> {
+        let times = if by == Time::Start { &self.start_times } else { &self.close_times };
+        let range = between(&prefix, &ordered(*times.start()), &ordered(*times.end()));
+        Span { range, sorted: Some(Sorted { prefix, by }), proves }
     }
 
-    pub(super) fn all<'a>(&self) -> Vec<Span<'a>> {
-        self.divisions
-            .iter()
-            .map(|it| self.ordered(index::field(self.namespace, *it, None), None))
-            .collect()
+    /// All runs within the bounds that the filter sets for a time.
+    pub(super) fn all<'a>(&self, by: Time) -> Vec<Span<'a>> {
+        let column = (by == Time::Start).then_some(&Column::StartTime);
+        let fields = self.divisions.iter().map(|it| index::field(self.namespace, *it, column));
+        fields.map(|field| self.sorted(field, by, None)).collect()
+    }
+
+    pub(super) fn has_bounded_start(&self) -> bool {
+        self.start_times != (i64::MIN..=i64::MAX)
     }
 
     /// `None` if the index does not help.
@@ -84,7 +114,7 @@ impl<'g> Scope<'g> {
             let key = |id| keys::Tag::Run.key(&[&value_bytes(id)]);
             return Some(
                 ids.iter()
-                    .map(|id| Span { range: prefixed(&key(id)), prefix: None, proves })
+                    .map(|id| Span { range: prefixed(&key(id)), sorted: None, proves })
                     .collect(),
             );
         }
@@ -98,10 +128,15 @@ impl<'g> Scope<'g> {
                 Values::Each(values) => {
                     let prefixes =
                         values.iter().map(|value| [&field[..], &value_bytes(value)].concat());
-                    spans.extend(prefixes.map(|prefix| self.ordered(prefix.into(), proves)));
+                    spans.extend(
+                        prefixes.map(|prefix| self.sorted(prefix.into(), Time::Close, proves)),
+                    );
                 }
                 Values::Between(low, high) => {
-                    spans.push(Span { range: between(&field, low, high), prefix: None, proves })
+                    let range = between(&field, low, high);
+                    let sorted = (*column == Column::StartTime)
+                        .then_some(Sorted { prefix: field, by: Time::Start });
+                    spans.push(Span { range, sorted, proves });
                 }
             }
         }
@@ -128,13 +163,13 @@ fn bounds(condition: &Filter) -> Option<[Option<&Value>; 2]> {
     }
 }
 
-fn narrowed(close_times: RangeInclusive<i64>, filter: &Filter) -> RangeInclusive<i64> {
+fn narrowed(times: RangeInclusive<i64>, column: &Column, filter: &Filter) -> RangeInclusive<i64> {
     if let Filter::And(parts) = filter {
-        return parts.iter().fold(close_times, narrowed);
+        return parts.iter().fold(times, |times, part| narrowed(times, column, part));
     }
-    let (mut start, mut end) = close_times.into_inner();
+    let (mut start, mut end) = times.into_inner();
     let [low, high] =
-        bounds(filter).filter(|_| filter.column() == Some(&Column::CloseTime)).unwrap_or_default();
+        bounds(filter).filter(|_| filter.column() == Some(column)).unwrap_or_default();
     if let Some(Value::Int(low)) = low {
         start = start.max(*low);
     }

@@ -4,5 +4,6 @@ mod cluster;
 mod copies;
 mod crashes;
 mod format;
+mod lists;
 mod outages;
 mod zombies;
