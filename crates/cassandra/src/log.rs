@@ -151,7 +151,17 @@ impl Log {
 
     /// Deletes the rest of a log that has ended, with the rows that may still arrive behind its end.
     pub(crate) async fn delete(&self, positions: Range<u64>) -> Result<()> {
-        self.trim(positions.start..positions.end + 2 * SEGMENT_ROWS).await
+        let mut segment = positions.end / SEGMENT_ROWS + 2;
+        // An unfinished entry may be very large.
+        while self.has_rows(segment).await? {
+            segment += 1;
+        }
+        self.trim(positions.start..segment * SEGMENT_ROWS).await
+    }
+
+    async fn has_rows(&self, segment: u64) -> Result<bool> {
+        let all = Selection::Range(row_key(0)..row_key(u64::MAX));
+        Ok(!self.tables.read(self.segment(segment), all).await?.is_empty())
     }
 
     pub(crate) async fn read(&self) -> Result<Tail> {
@@ -200,5 +210,22 @@ impl Log {
                 return Ok(tail.end() > start);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::simulated::SimulatedTables;
+
+    #[tokio::test]
+    async fn a_large_unfinished_entry_is_deleted_with_its_log() {
+        let tables = SimulatedTables::new(0);
+        let log = Log { tables: Arc::new(tables.clone()), member: Uuid::nil() };
+        for position in 1..5 * SEGMENT_ROWS {
+            log.write_row(position, &Bytes::from_static(&[0])).await.unwrap();
+        }
+        log.delete(0..log.read().await.unwrap().end()).await.unwrap();
+        assert_eq!(tables.partitions(Table::Log), []);
     }
 }

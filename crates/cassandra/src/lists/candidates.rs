@@ -56,8 +56,11 @@ impl<'a> Source<'a> {
     async fn read_step(&mut self, ranking: Ranking<'_>) -> Result<ControlFlow<()>> {
         let span = self.shortcut.map_or(self.span, |shortcut| &shortcut.span);
         let is_ordered = span.is_sorted_by(ranking.time());
-        let step =
-            if is_ordered { self.step.min(ORDERED_STEP_MAX) } else { STEP_MAX.min(32 * self.step) };
+        let step = match is_ordered {
+            true if ranking.rereads() => self.step,
+            true => self.step.min(ORDERED_STEP_MAX),
+            false => STEP_MAX.min(32 * self.step),
+        };
         let after = self.after.map(|position| ranking.rank(position));
         let range = ranking.rest(span, self.after);
         let mut rows = self.plan.tree.scan(range).reversed_if(ranking.is_descending());

@@ -1,8 +1,8 @@
 //! Lists and counts (docs/internals/cassandra.md#lists).
 //!
-//! For each shard, [`plan`] picks the ranges of the index with the fewest rows that still have all matches. [`spans`] has the
-//! ranges for one condition. [`candidates`] reads them in the order of the list. If [`known`] cannot decide from an index
-//! entry, the filter is applied to the run itself.
+//! For each shard, [`plan`] picks the cheapest ranges of the index that have all matches. [`spans`] has the ranges for one
+//! condition. [`candidates`] reads them in the order of a [`ranking`]. If [`known`] cannot decide from an index entry, the
+//! filter is applied to the run itself.
 
 mod candidates;
 pub(crate) mod count;

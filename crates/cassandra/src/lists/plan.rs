@@ -6,6 +6,7 @@ use filter::Filter;
 use futures_util::future::BoxFuture;
 use uuid::Uuid;
 
+use super::candidates::STEP_MAX;
 use super::known::Known;
 use super::spans::{Scope, Span, Time};
 use crate::codec::Digest;
@@ -34,10 +35,10 @@ pub(super) struct Plan<'a> {
 }
 
 /// All runs in the order of the list, to be tried before a span that must be read whole. Sizes cannot tell which is faster:
-/// the runs that began today are at the top of the list, and as many of last week are far down.
+/// a filter for today finds its runs at the top of the list, but one for a day of last week finds them far down.
 pub(super) struct Shortcut<'a> {
     pub span: Span<'a>,
-    /// It is given up after so many rows.
+    /// It is given up if one step needs more rows.
     pub rows_max: u64,
 }
 
@@ -111,8 +112,12 @@ struct Planner<'p> {
 
 impl Planner<'_> {
     fn single<'a>(&self, span: Span<'a>, rows: u64, fixed_cost: u64) -> Choice<'a> {
-        let is_ordered = self.time.is_none_or(|time| span.is_sorted_by(time));
-        let (factor, unordered_rows) = if is_ordered { (1, 0) } else { (UNORDERED_FACTOR, rows) };
+        let (factor, unordered_rows) = match self.time {
+            time if span.is_sorted_by(time.unwrap_or(Time::Close)) => (1, 0),
+            Some(_) => (UNORDERED_FACTOR, rows),
+            // Each step is a pass over the span.
+            None => (rows.div_ceil(STEP_MAX as u64), rows),
+        };
         Choice { spans: vec![span], cost: fixed_cost + factor * rows, unordered_rows }
     }
 

@@ -62,6 +62,11 @@ impl<'a> Ranking<'a> {
         self.0.by.first().is_none_or(|by| by.descending)
     }
 
+    /// Whether [`Self::rest`] may keep much of what was read: all open runs tie in an explicit order by the close time.
+    pub(super) fn rereads(self) -> bool {
+        !self.0.is_default && self.time() == Time::Close
+    }
+
     /// Whether a span that is sorted by [`Self::time`] has no rank below `last` after a run with `rank`.
     pub(super) fn has_passed(self, rank: Rank, last: Rank) -> bool {
         let (([time, _], _), ([last_time, _], _)) = (rank, last);

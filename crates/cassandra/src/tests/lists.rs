@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use filter::Column::{CloseTime, StartTime};
 use filter::{Column, Comparison, Filter, OrderBy, Value};
-use store::{Batch, MemoryStore, Store, Write};
+use store::{AttributeValue, Batch, MemoryStore, Store, Write};
 use tokio::time::sleep;
 
 use super::cluster::{Cluster, NAMESPACE, append, key};
@@ -15,6 +15,7 @@ fn run(number: i64) -> Write {
     let mut write = append(key(0, (number * 7919 % 10_007) as u64), 1);
     let row = write.row.as_mut().unwrap();
     let duration = if number % 41 == 0 { 50 } else { number % 5 };
+    row.attributes = vec![("part".into(), AttributeValue::Int(number % 7))];
     row.start_time = number / 3;
     row.close_time = (number % 97 != 0).then_some(row.start_time + duration);
     write
@@ -37,8 +38,8 @@ async fn filled_cluster(runs: i64) -> Cluster {
     cluster
 }
 
-fn compare(column: Column, op: Comparison, time: i64) -> Filter {
-    Filter::Compare { column, op, value: Value::Int(time) }
+fn compare(column: Column, op: Comparison, number: i64) -> Filter {
+    Filter::Compare { column, op, value: Value::Int(number) }
 }
 
 fn orders() -> Vec<Vec<OrderBy>> {
@@ -58,7 +59,8 @@ async fn each_page_is_that_of_the_store_in_memory() {
     let (cluster, memory) = (filled_cluster(300).await, MemoryStore::new());
     fill(&memory, 300).await;
     let member = cluster.join().await;
-    let mut filters = vec![Filter::True];
+    let part = Column::Attribute("part".into(), AttributeValue::Int(0).attribute_type());
+    let mut filters = vec![Filter::True, compare(part, Comparison::Eq, 3)];
     for column in [StartTime, CloseTime] {
         filters.push(compare(column.clone(), Comparison::Gt, 80));
         filters.push(compare(column, Comparison::Le, 20));
