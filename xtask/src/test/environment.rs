@@ -73,7 +73,8 @@ fn with_lowest_priority(command: &Command) -> Command {
 /// Such a variable could send a test to the user's own server or database, or make it rewrite what it should compare with.
 fn is_users_setting(name: &str) -> bool {
     let has_any = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
-    let is_for_tests = has_any(&["STEADFAST_FUZZ_", "STEADFAST_KILL_"]);
+    let is_for_tests =
+        has_any(&["STEADFAST_FUZZ_", "STEADFAST_KILL_", "STEADFAST_TEST_CASSANDRA_BINARY"]);
     let is_for_a_server =
         has_any(&["STEADFAST_", "TEMPORAL_", "INNGEST_", "OTEL_", "AWS_ENDPOINT", "PG"]);
     let changes_tests = ["UPDATE", "RECORD", "WIRE_REFERENCE", "PYTEST_ADDOPTS"].contains(&name);
@@ -121,10 +122,18 @@ mod tests {
 
     #[test]
     fn tests_get_their_seeds_and_programs_but_not_the_users_servers() {
-        for name in ["STEADFAST_STORE", "TEMPORAL_ADDRESS", "PGHOST", "UPDATE"] {
+        for name in
+            ["STEADFAST_STORE", "STEADFAST_TEST_CASSANDRA", "TEMPORAL_ADDRESS", "PGHOST", "UPDATE"]
+        {
             assert!(is_users_setting(name), "{name}");
         }
-        for name in ["STEADFAST_FUZZ_SEEDS", "TEMPORAL", "POSTGRES_BIN", "PATH"] {
+        for name in [
+            "STEADFAST_FUZZ_SEEDS",
+            "STEADFAST_TEST_CASSANDRA_BINARY",
+            "TEMPORAL",
+            "POSTGRES_BIN",
+            "PATH",
+        ] {
             assert!(!is_users_setting(name), "{name}");
         }
     }

@@ -199,7 +199,7 @@ pub(super) const SUITES: &[Suite] = &[
     suite("cassandra/functions", Nightly, Exclusive, &[LINUX, JAVA],
         "tests/cassandra/run --cassandra pytest tests/functions --three-nodes -n 2 --dist worksteal -m 'not (own_server or needs)'"),
     suite("cassandra/chaos", Nightly, Exclusive, &[LINUX, JAVA],
-        "STEADFAST_TEST_CASSANDRA_RELAYS=1 tests/cassandra/run --cassandra target/cassandra/debug/steadfast-crash \
+        "STEADFAST_TEST_CASSANDRA_RELAYS=1 tests/cassandra/run --cassandra steadfast-crash \
          --chaos 600 --cassandra --concurrency 2 --workers 2 --rest 2000"),
     suite("upgrade", Nightly, Exclusive, &[POSTGRES, GIT, HISTORY],
         "tests/run pytest tests/promises -m nightly"),
