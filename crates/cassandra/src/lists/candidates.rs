@@ -7,7 +7,7 @@ use filter::Filter;
 use store::backend::{Attributes, Listed};
 
 use super::known::Known;
-use super::plan::{Plan, Shortcut};
+use super::plan::{Plan, STEP_MAX, Shortcut};
 use super::ranking::{Rank, Ranking};
 use super::spans::Span;
 use crate::codec::{Digest, digest_of};
@@ -18,8 +18,6 @@ use crate::layout::{Position, Run};
 use crate::reads::runs::named_run;
 use crate::tree::{Entry, Snapshot};
 
-/// The most candidates that one span keeps in memory.
-pub(super) const STEP_MAX: usize = 16_384;
 const ORDERED_STEP_MAX: usize = 256;
 
 /// A run that its index entry does not rule out.

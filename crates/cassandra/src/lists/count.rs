@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use store::backend::{Counts, Listed};
 use uuid::Uuid;
 
-use super::candidates::{Candidates, STEP_MAX};
+use super::candidates::Candidates;
 use super::known::Known;
-use super::plan::{Counters, counters, plan};
+use super::plan::{Counters, STEP_MAX, counters, plan};
 use super::ranking::Ranking;
 use super::within_time_limit;
 use crate::concurrency::concurrently;

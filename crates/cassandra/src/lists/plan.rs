@@ -6,7 +6,6 @@ use filter::Filter;
 use futures_util::future::BoxFuture;
 use uuid::Uuid;
 
-use super::candidates::STEP_MAX;
 use super::known::Known;
 use super::spans::{Scope, Span, Time};
 use crate::codec::Digest;
@@ -16,6 +15,8 @@ use crate::layout::keys::{self, Tag};
 use crate::layout::{Counter, index};
 use crate::tree::{Snapshot, prefixed};
 
+/// The most candidates that one span keeps in memory.
+pub(super) const STEP_MAX: usize = 16_384;
 /// Costs count rows of the index. This is the cost of finding the start of a span.
 const SPAN_COST: u64 = 2;
 /// The index of all runs decides on their groups just as well, so the spans of groups must save whole pages.
