@@ -72,7 +72,8 @@ fn explained(error: &str, has_tls: bool) -> CassandraError {
     } else if has("refused") || has("resolve") || has("timeout") {
         "check the hosts and their ports; one without a port has 9042"
     } else if has_tls {
-        "check that this is the port for CQL, and that client_encryption_options are enabled"
+        // A host that refuses a client may reset the connection before its alert is read.
+        "check that this is the port for CQL, and that client_encryption_options are enabled; with require_client_auth, check sslcert"
     } else {
         "check that this is the port for CQL; if it needs TLS, add ?sslrootcert=FILE"
     };
