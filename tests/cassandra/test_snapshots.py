@@ -2,13 +2,16 @@
 
 import shlex
 import shutil
+import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from client import PATIENCE, eventually
 from keyspaces import Keyspace, running
 from ledger import LARGE, Ledger
 from moved import refused_start, steadfast
+from own_server import binary
 
 
 @dataclass
@@ -28,12 +31,20 @@ class Backup:
 def backup(module_ring, tmp_path_factory):
     source, folder = Keyspace(module_ring.addresses()).migrate(), tmp_path_factory.mktemp("backup")
     snapshot = ["snapshot", "--tag", "monday", "--table", "pages", source.name]
-    command = "; sleep 20; ".join(shlex.join(it.nodetool_command(*snapshot)) for it in module_ring.replicas.values())
+    first, second, third = (shlex.join(it.nodetool_command(*snapshot)) for it in module_ring.replicas.values())
+    # A checkpoint comes between the first two snapshots.
+    script = f"{first}; touch pause; while [ -e pause ]; do sleep 1; done; {second}; sleep 20; {third}"
     with running(source.url, 2) as nodes, Ledger(nodes, LARGE) as ledger:
         ledger.fill()
-        checkpoints, calls = sum(ledger.checkpoints()), len(ledger.acknowledged)
-        steadfast("backup", folder / "manifest", *source.store, "--snapshot-command", command)
-        assert sum(ledger.checkpoints()) > checkpoints
+        calls = len(ledger.acknowledged)
+        with subprocess.Popen([binary(), "backup", "manifest", *source.store, "--snapshot-command", script], cwd=folder) as program:
+            try:
+                eventually((folder / "pause").exists)
+                checkpoints = sum(ledger.checkpoints())
+                eventually(lambda: sum(ledger.checkpoints()) > checkpoints, 2 * PATIENCE, every=1)
+            finally:
+                (folder / "pause").unlink(missing_ok=True)
+        assert program.returncode == 0
     snapshots = {}
     for number, replica in module_ring.replicas.items():
         [taken] = replica.folder.glob(f"data/{source.name}/pages-*/snapshots/monday")

@@ -60,8 +60,11 @@ def empty_keyspace(replicas: str) -> str:
     """A keyspace takes seconds to create, and its tables take memory. So one that is no longer used is emptied."""
     if UNUSED_KEYSPACES:
         name, (host, port) = UNUSED_KEYSPACES.pop(), replicas.split(",")[0].split(":")
-        for table in ("pages", "notes", "state"):
-            execute((host, int(port)), f"TRUNCATE {name}.{table}")
+        cql = partial(execute, (host, int(port)))
+        # A write of a node that was just killed may arrive after a truncation.
+        while used := [table for table in ("pages", "notes", "state") if cql(f"SELECT WRITETIME(value) FROM {name}.{table} LIMIT 1", "ALL")]:
+            for table in used:
+                cql(f"TRUNCATE {name}.{table}")
         return name
     name = fresh_keyspace()
     done = subprocess.run([binary(), "migrate", f"--store=cassandra://{replicas}/{name}"], check=False, capture_output=True, text=True)
