@@ -140,8 +140,7 @@ impl Storage {
             "all acknowledged work is on the disks of at least {} of {replicas} replicas",
             replicas / 2 + 1
         );
-        let summary =
-            format!("{address} (experimental); {safety}\n{}", cluster_line(&*store, dev, &own));
+        let summary = format!("{address}; {safety}\n{}", cluster_line(&*store, dev, &own));
         let endings =
             Endings { stopped: store.stopped(), handed_over: Box::pin(std::future::pending()) };
         Ok(Self { endings, store, summary, cluster: Some(cluster) })

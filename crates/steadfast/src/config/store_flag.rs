@@ -15,7 +15,7 @@ pub(crate) struct StoreFlag {
     ///
     /// For PostgreSQL, PGPASSWORD may have the password. It also takes the key=value strings, PG* variables and ~/.pgpass of psql. The tables are in the schema `steadfast`, unless ?schema=NAME names another one.
     ///
-    /// Experimental: cassandra://HOST,HOST,HOST/KEYSPACE names a keyspace that `steadfast migrate` has created. CASSANDRA_PASSWORD may have the password.
+    /// The URL cassandra://HOST,HOST,HOST/KEYSPACE names a keyspace that `steadfast migrate` has created. CASSANDRA_PASSWORD may have the password.
     #[arg(long, env = "STEADFAST_STORE", value_name = "URL", hide_env_values = true)]
     #[arg(value_parser = super::secret::parser())]
     store: Option<Secret>,
