@@ -1,14 +1,12 @@
 //! Lists by times have the pages of the store in memory, and read only a part of the index for them.
 
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 use filter::Column::{CloseTime, StartTime};
 use filter::{Column, Comparison, Filter, OrderBy, Value};
 use store::{AttributeValue, Batch, MemoryStore, Store, Write};
-use tokio::time::sleep;
 
-use super::cluster::{Cluster, NAMESPACE, append, key};
+use super::cluster::{Cluster, NAMESPACE, append, eventually, key};
 
 /// Three runs begin at a time. Most close soon, some much later, and some stay open.
 fn run(number: i64) -> Write {
@@ -33,7 +31,9 @@ async fn filled_cluster(runs: i64) -> Cluster {
     cluster.tuning.log_row_bytes = 128 << 10;
     let member = cluster.join().await;
     fill(&*member.store, runs).await;
-    sleep(Duration::from_secs(10)).await;
+    let root = || member.store.node.shard(0).unwrap().tree.root;
+    let filled = || root().filter(|it| it.size.rows > runs as u64);
+    eventually(async || filled().ok_or("no checkpoint has written the runs")).await;
     member.store.close().await.unwrap();
     cluster
 }
