@@ -51,19 +51,17 @@ class HandOver {
   guard(worker) {
     this.#worker = worker;
     /** @param {[job: { id: string }, token: string, ...rest: unknown[]]} args */
-    const processJob = (...args) => {
+    const processJob = async (...args) => {
       const [{ id }, token] = args;
       const job = this.#queued.get(token);
-      const run = () => Object.getPrototypeOf(worker).processJob.apply(worker, args);
-      if (job?.id !== id) return run();
-      /** @param {boolean} isLocked */
-      const begin = (isLocked) => {
+      if (job?.id === id) {
+        const isLocked = this.#isFresh(job) || (await this.#renew(job));
         this.#queued.delete(token);
         if (!isLocked) return undefined;
         this.#report(job);
-        return run();
-      };
-      return this.#isFresh(job) ? begin(true) : this.#renew(job).then(begin);
+      }
+      // The result is the next job. It passes through the same number of promises with and without a renewal, so that no later job overtakes it.
+      return Object.getPrototypeOf(worker).processJob.apply(worker, args);
     };
     Object.defineProperty(worker, 'processJob', { value: processJob, writable: true, configurable: true });
   }

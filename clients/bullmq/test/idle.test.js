@@ -128,6 +128,24 @@ test('no job is reported before its handler, however many begin in a row', async
   assert.deepEqual(await Promise.all(tokens.map((token) => worker.processJob({ id: token }, token))), tokens);
 });
 
+test('the jobs that come with reports keep their order, also after a job that had to renew its lock', async () => {
+  const [answers, order] = [new Map(), []];
+  const handOver = new HandOver({ options: {}, connection: { begin() {} }, call: async () => ({ ids: [] }) });
+  const processJob = ({ id }) => new Promise((resolve) => answers.set(id, resolve));
+  const worker = Object.create({ id: 'worker', isRunning: () => true, processJob });
+  handOver.guard(worker);
+  const askedAt = elapsed();
+  await handOver.admit('old', 'worker:old', askedAt, true);
+  await eventually(() => elapsed() - askedAt > 1100);
+  await handOver.admit('fresh', 'worker:fresh', elapsed(), true);
+  const ended = ['old', 'fresh'].map(async (id) => order.push(await worker.processJob({ id }, `worker:${id}`)));
+  await eventually(() => answers.size === 2);
+  answers.get('old')('third job');
+  answers.get('fresh')('fourth job');
+  await Promise.all(ended);
+  assert.deepEqual(order, ['third job', 'fourth job']);
+});
+
 test('a worker that a wrapper hides from the package causes a warning', async (t) => {
   const factory = steadfast({ url });
   const bound = (backend, name) => (typeof backend[name] === 'function' ? backend[name].bind(backend) : backend[name]);
