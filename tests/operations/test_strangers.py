@@ -140,6 +140,8 @@ def test_half_sent_messages_of_websockets_have_a_limit(server, path, key, mib_ea
         assert closed != set(sockets[: len(closed)])
 
 
+# A debug build needs up to a minute of CPU time for these frames.
+@pytest.mark.nightly
 def test_a_message_cannot_have_empty_frames_without_end(server):
     with web_socket(server, "/jobs/v1/default/connect", ADMIN_KEY) as opened, pytest.raises(ConnectionError):
         opened.sendall(b"\x02\x80" + bytes(4))
