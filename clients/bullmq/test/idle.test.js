@@ -102,8 +102,7 @@ for (const [how, before, ...flags] of [['at its start', 0], ['with its reports',
   }
 
   test(`jobs that a worker gets ${how} behind one that blocks it do not stall, and do not begin there`, async (t) => {
-    // The server waits 2 seconds for a report, and must then mark the lock as untouched before it ends.
-    const { queue, worker, end, blocker, siblings } = await blockedSiblings(t, 6000);
+    const { queue, worker, end, blocker, siblings } = await blockedSiblings(t, 3000);
     worker(async () => {}, { ...STRICT, lockDuration: HOUR });
     for (const { id } of siblings) await assertRanOnce(queue, id);
     await eventually(() => blocker.isFailed());
