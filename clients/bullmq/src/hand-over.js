@@ -26,14 +26,23 @@ const ownTurn = () => new Promise((resolve) => clock.setImmediate(resolve));
  * @property {{ begin(tokens: string[]): void }} connection
  * @property {(operation: string, args: object) => Promise<{ ids: string[] }>} call
  *
- * @typedef {{ id: string, isRunning(): boolean }} Worker
+ * @typedef {{ id: string, isRunning(): boolean, closing?: unknown, processFn?: unknown }} Worker
  *
  * @typedef {object} Held A job that is locked for this worker, and has not begun.
  * @property {string} id
  * @property {string} token
  * @property {number} freshUntil After this time, by `elapsed`, it must renew its lock before it begins.
  * @property {boolean} isUntouched Whether this worker has marked its lock as untouched.
+ * @property {boolean} [isGivenBack] BullMQ may still have it, but it must not begin.
  */
+
+/**
+ * Whether the worker's own loop has asked with this token. Otherwise the program has called `getNextJob`.
+ * An early worker of BullMQ 5 that closes stops running before its last jobs have arrived.
+ * @param {Worker} worker
+ * @param {string} token
+ */
+const isForLoop = (worker, token) => token.startsWith(worker.id) && (worker.isRunning() || Boolean(worker.closing && worker.processFn));
 
 class HandOver {
   #backend;
@@ -76,8 +85,8 @@ class HandOver {
   async admit(id, token, askedAt, isBusy) {
     /** @type {Held} */
     const job = { id, token, freshUntil: askedAt + Math.min(Math.max(this.#lockMs / 8, FRESH_MS.min), FRESH_MS.max), isUntouched: false };
-    // Otherwise the program has called `getNextJob`, and the job begins when that returns.
-    const isGuarded = this.#worker?.isRunning() && token.startsWith(this.#worker.id);
+    // Otherwise the job begins when `getNextJob` returns.
+    const isGuarded = this.#worker && isForLoop(this.#worker, token);
     if (!isGuarded || !isBusy) await ownTurn();
     if (!this.#isFresh(job) && !(await this.#renew(job))) return false;
     if (isGuarded) this.#queued.set(token, job);
@@ -98,16 +107,16 @@ class HandOver {
     if (job) this.#report(job);
   }
 
-  /** No handler will get the queued jobs, so `close` must give them back. */
-  abandon() {
-    for (const job of this.#queued.values()) job.freshUntil = 0;
+  /** The worker has paused or closed without beginning the queued jobs. */
+  giveBackQueued() {
+    for (const job of this.#queued.values()) this.#giveBackOnce(job);
   }
 
   /** The backend closes. BullMQ has announced the queued jobs as active, and still calls their handlers, as it does on Redis. */
   close() {
     for (const job of [...this.#queued.values()]) {
       if (!this.#isFresh(job)) {
-        this.giveBack(job);
+        this.#giveBackOnce(job);
         continue;
       }
       this.#queued.delete(job.token);
@@ -120,8 +129,19 @@ class HandOver {
   }
 
   /** @param {Held} job */
+  #giveBackOnce(job) {
+    if (!job.isGivenBack) this.giveBack(job);
+    job.isGivenBack = true;
+  }
+
+  /** @param {Held} job */
+  #mayBegin(job) {
+    return !this.#backend.closing && !job.isGivenBack;
+  }
+
+  /** @param {Held} job */
   #isFresh(job) {
-    return !this.#backend.closing && elapsed() < job.freshUntil;
+    return this.#mayBegin(job) && elapsed() < job.freshUntil;
   }
 
   /** From now on, the job can stall. It shares no frame with the next jobs, because its handler may keep them from beginning. @param {Held} job */
@@ -135,7 +155,7 @@ class HandOver {
   async #renew(job) {
     const locks = [{ id: job.id, token: job.token }];
     job.isUntouched = true;
-    while (!this.#backend.closing) {
+    while (this.#mayBegin(job)) {
       job.freshUntil = elapsed() + Math.max(this.#lockMs / 2, FRESH_MS.min);
       const lost = await this.#backend.call('extend', { locks, untouched: true }).catch(() => undefined);
       await ownTurn();
@@ -143,7 +163,7 @@ class HandOver {
       if (lost.ids.length > 0) return false;
       if (this.#isFresh(job)) return true;
     }
-    this.giveBack(job);
+    this.#giveBackOnce(job);
     return false;
   }
 }

@@ -169,8 +169,8 @@ class WorkerBackend extends Getters {
     this.#handOver.drop(token);
   }
 
-  abandonQueued() {
-    this.#handOver.abandon();
+  giveBackQueued() {
+    this.#handOver.giveBackQueued();
   }
 
   close(force) {

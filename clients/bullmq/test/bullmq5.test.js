@@ -72,6 +72,54 @@ feature('workers that pause and close leave no job behind', async ({ queue, work
   assert.deepEqual(ran.sort(), ids(jobs).sort());
 });
 
+feature('a worker that waits for a job pauses, and resumes', async ({ queue, worker }) => {
+  const idle = worker(async () => {}, { drainDelay: 60 });
+  await eventually(() => idle.waiting);
+  await idle.pause();
+  const job = await queue.add('job', {});
+  assert.equal(await job.getState(), 'waiting');
+  idle.resume();
+  await eventually(() => job.isCompleted());
+});
+
+for (const doNotWaitActive of [false, true]) {
+  feature(`after pause(${doNotWaitActive}), a worker keeps none of the jobs that it has gathered, and each runs once`, async ({ queue, worker }) => {
+    const ran = [];
+    const jobs = await queue.addBulk(Array(20).fill({ name: 'job', data: {} }));
+    const paused = worker(async (job) => void ran.push(job.id), { concurrency: 5, lockDuration: 1e6 });
+    await once(paused, 'completed');
+    await paused.pause(doNotWaitActive);
+    await eventually(async () => (await queue.getActiveCount()) === 0);
+    paused.resume();
+    await eventually(async () => (await queue.getCompletedCount()) === jobs.length);
+    assert.deepEqual(ran.sort(), ids(jobs).sort());
+  });
+}
+
+feature('a job that comes with a report after the loop of a closing worker has ended is not left active', async ({ queue, worker, library }) => {
+  await queue.addBulk(['postpones', 'completes', 'next'].map((name) => ({ name, data: {} })));
+  const handlers = {
+    // Its end needs no answer from the server, so it wakes the loop before the other job does.
+    async postpones(job, token) {
+      await job.moveToDelayed(Date.now() + 1e6, token);
+      closing.emit('postponed');
+      await once(closing, 'closing');
+      throw new library.DelayedError();
+    },
+    async completes() {
+      await postponed;
+      // By then, its report asks for the next job.
+      process.nextTick(() => closing.close());
+    },
+    next() {},
+  };
+  const closing = worker((job, token) => handlers[job.name](job, token), { concurrency: 2, lockDuration: 1e6 });
+  const postponed = once(closing, 'postponed');
+  await once(closing, 'closed');
+  const { active, wait, completed } = await queue.getJobCounts('active', 'wait', 'completed');
+  assert.deepEqual([active, wait + completed], [0, 2]);
+});
+
 feature('a parent gets the values of its children, and a child can fail it', async ({ name: queueName, worker, flows, events }) => {
   const [producer, listener] = [flows(), events()];
   const add = (child) => producer.add({ name: 'parent', queueName, children: [{ queueName, ...child }] });

@@ -45,7 +45,7 @@ function open({ QueueEvents, Worker }, owner, connection) {
   lenders.set(client, backend);
   const close = (force = false) => {
     // The loop of an early worker ends without a look at the jobs that it has gathered.
-    if (!force) backend.abandonQueued();
+    if (!force) backend.giveBackQueued();
     return backend.close(force);
   };
   links.set(connection.client, { backend, client, close, disconnect: () => backend.disconnect() });

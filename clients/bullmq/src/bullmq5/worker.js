@@ -43,9 +43,6 @@ function adaptTaking({ Scripts, Worker }) {
       if (raw && !job) backendOf(this).dropQueued(token);
       return job;
     },
-    async pause(...args) {
-      await Promise.all([original.pause.apply(this, args), backendOf(this).disconnectBlocking()]);
-    },
   }));
   delegateAtOnce(Scripts.prototype, itsQueue, {
     async moveToActive(backend, turn, token) {
@@ -87,6 +84,29 @@ function adaptProcessing({ UnrecoverableError, Worker }) {
         await job.moveToFailed(error, token, false);
         this.emit('failed', job, error, 'active');
       }
+    },
+  }));
+}
+
+/** Early versions keep the jobs that they have gathered for the whole pause, or drop them. @param {any} worker */
+async function giveBackAfterPause(worker) {
+  await Promise.allSettled([worker.mainLoopRunning ?? worker.asyncFifoQueue?.waitAll()]);
+  if (worker.paused) backendOf(worker).giveBackQueued();
+}
+
+/** @param {Library} library */
+function adaptPausing({ Worker }) {
+  override(Worker.prototype, (original) => ({
+    async pause(...args) {
+      void giveBackAfterPause(this);
+      await Promise.all([original.pause.apply(this, args), backendOf(this).disconnectBlocking()]);
+    },
+  }));
+  if (Worker.prototype.mainLoop) return;
+  override(Worker.prototype, () => ({
+    // After an interrupted wait, an early loop adds an entry that lasts until `resume`. So `waitAll` must come first.
+    async whenCurrentJobsFinished() {
+      await Promise.all([this.asyncFifoQueue?.waitAll(), backendOf(this).disconnectBlocking()]);
     },
   }));
 }
@@ -134,6 +154,7 @@ function adaptEarlyLocks({ Worker }) {
 function adaptWorker(library) {
   adaptTaking(library);
   adaptProcessing(library);
+  adaptPausing(library);
   adaptStalls(library);
   if (!library.Scripts.prototype.extendLocks) adaptEarlyLocks(library);
   delegate(library.Worker.prototype, itself, {
