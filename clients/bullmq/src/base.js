@@ -154,6 +154,16 @@ class Base extends EventEmitter {
     });
   }
 
+  /** @returns {Promise<boolean>} Whether the socket has opened before `interrupt`. */
+  connects() {
+    return new Promise((resolve, reject) => {
+      const interrupt = () => resolve(false);
+      this.#interrupts.add(interrupt);
+      const ready = this.connection.ready(this.patience).finally(() => this.#interrupts.delete(interrupt));
+      ready.then(() => resolve(true), reject);
+    });
+  }
+
   interrupt() {
     for (const interrupt of this.#interrupts) interrupt();
     this.#interrupts.clear();

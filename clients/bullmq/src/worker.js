@@ -145,6 +145,9 @@ class WorkerBackend extends Getters {
     }
     const [take, waitMs] = [this.#take(token, name), this.#waitMs];
     this.#waitMs = 0;
+    // An interrupted call would be an error to the worker's loop, which then delays `pause` or `close` by `runRetryDelay`.
+    const needsSocket = waitMs === 0 && !this.connection.isOpen && !this.closing && WORKER_TOKEN.test(token);
+    if (needsSocket && !(await this.connects())) return [];
     return (await (waitMs > 0 ? this.#takeNext(take, waitMs) : this.#takeNow(take))).result;
   }
 

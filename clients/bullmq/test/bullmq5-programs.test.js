@@ -10,7 +10,7 @@ const { after, before, test } = require('node:test');
 const { register } = require('..');
 const { freePort, startServer } = require('../../../tests/shared/node');
 const { PACKAGES, connection, sceneOf } = require('./bullmq5-support');
-const { eventually } = require('./support');
+const { eventually, startProxy } = require('./support');
 
 const folder = mkdtempSync(join(tmpdir(), 'bullmq5-'));
 let server;
@@ -47,6 +47,18 @@ for (const from of PACKAGES) {
       assert.deepEqual(await queue.getJobCounts('completed', 'delayed'), { completed: 1, delayed: 1 });
     });
   }
+
+  test(`${from}: a worker that has not reached the server closes without waiting for runRetryDelay`, { timeout: 120_000 }, async (t) => {
+    const proxy = await startProxy(t);
+    proxy.cut();
+    const program = `
+      process.env.STEADFAST_JOBS_URL = '${proxy.url}';
+      const worker = new Worker('away', async () => {}, { connection, skipStalledCheck: true, runRetryDelay: 1e6 });
+      await new Promise((resolve) => worker.on('error', resolve));
+      await worker.close();
+      process.exitCode = 7;`;
+    assert.equal(await run(t, from, 'commonjs', program), 7);
+  });
 
   test(`${from}: no job is lost when a worker and the server are killed`, { timeout: 240_000 }, async (t) => {
     const { name, queue, worker } = sceneOf(t, require(from));
