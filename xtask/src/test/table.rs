@@ -234,6 +234,8 @@ pub(super) const SUITES: &[Suite] = &[
     suite("new-seeds/steps", Nightly, Exclusive, &[POSTGRES],
         "export PYTEST_ADDOPTS=--first-seed=$(date +%s) \
          && tests/run pytest tests/steps -k 'test_random or test_rules' -n 4 -v -m 'nightly or not nightly' --seeds 400"),
+    suite("new-seeds/worker-stops", Nightly, Exclusive, &[],
+        "export STOPS_FIRST_SEED=$(date +%s) && tests/run --server node --test clients/bullmq/test/random/*.test.js"),
     suite("new-seeds/simulation", Nightly, Exclusive, &[LINUX],
         "cargo xtask sim --first $(date +%s) --seeds 5000"),
 
