@@ -185,7 +185,8 @@ test('operations on all jobs go through all pages', async (t) => {
 test('a stalled job goes to another worker, and the first one cannot complete it', async (t) => {
   const { queue, worker } = scene(t);
   await queue.add('a', {});
-  const lost = await worker(null, { lockDuration: 50 }).getNextJob('token');
+  const lost = await worker(null).getNextJob('token');
+  await lost.extendLock('token', 1);
   const [done] = await next(worker(async () => 'second', { stalledInterval: 20 }), 'completed');
   await assert.rejects(lost.moveToCompleted('first', 'token'), { code: -2, message: 'Missing lock for job 1. moveToFinished' });
   assert.deepEqual([done.stalledCounter, (await queue.getJob('1')).returnvalue], [1, 'second']);
