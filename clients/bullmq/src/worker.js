@@ -49,6 +49,13 @@ function asFinal(error) {
   throw error.code === 'too-large' ? Object.assign(error, { name: 'UnrecoverableError' }) : error;
 }
 
+/** Keeps BullMQ from emitting `drained` for the next answer without a job. @param {{ drained: boolean }} worker */
+function suppressDrained(worker) {
+  const { drained } = worker;
+  worker.drained = true;
+  clock.setImmediate(() => (worker.drained = drained));
+}
+
 class WorkerBackend extends Getters {
   minimumBlockTimeout = 0.001;
   #handOver = new HandOver(this);
@@ -60,14 +67,17 @@ class WorkerBackend extends Getters {
   #taking = new Set();
   /** Whether a job has begun since the last wait. */
   #isBusy = false;
+  /** @type {{ drained: boolean } | undefined} */
+  #worker;
   #lacksWorker = false;
   #checksStalls = false;
 
   /** `caller` has called the factory. It is the `Worker`, unless the program has wrapped the factory. */
   serve(caller) {
     this.#lacksWorker = typeof caller?.processJob !== 'function';
-    if (this.#lacksWorker) seekWorker(this);
-    else this.#handOver.guard(caller);
+    if (this.#lacksWorker) return seekWorker(this);
+    this.#worker = caller;
+    this.#handOver.guard(caller);
   }
 
   #take(token, worker = this.options.name) {
@@ -147,7 +157,10 @@ class WorkerBackend extends Getters {
     this.#waitMs = 0;
     // An interrupted call would be an error to the worker's loop, which then delays `pause` or `close` by `runRetryDelay`.
     const needsSocket = waitMs === 0 && !this.connection.isOpen && !this.closing && WORKER_TOKEN.test(token);
-    if (needsSocket && !(await this.connects())) return [];
+    if (needsSocket && !(await this.connects())) {
+      if (this.#worker) suppressDrained(this.#worker);
+      return [];
+    }
     return (await (waitMs > 0 ? this.#takeNext(take, waitMs) : this.#takeNow(take))).result;
   }
 

@@ -48,18 +48,6 @@ for (const from of PACKAGES) {
     });
   }
 
-  test(`${from}: a worker that has not reached the server closes without waiting for runRetryDelay`, { timeout: 120_000 }, async (t) => {
-    const proxy = await startProxy(t);
-    proxy.cut();
-    const program = `
-      process.env.STEADFAST_JOBS_URL = '${proxy.url}';
-      const worker = new Worker('away', async () => {}, { connection, skipStalledCheck: true, runRetryDelay: 1e6 });
-      await new Promise((resolve) => worker.on('error', resolve));
-      await worker.close();
-      process.exitCode = 7;`;
-    assert.equal(await run(t, from, 'commonjs', program), 7);
-  });
-
   test(`${from}: no job is lost when a worker and the server are killed`, { timeout: 240_000 }, async (t) => {
     const { name, queue, worker } = sceneOf(t, require(from));
     const options = { concurrency: 5, lockDuration: 1000, stalledInterval: 100, maxStalledCount: 1000 };
@@ -75,4 +63,21 @@ for (const from of PACKAGES) {
     await eventually(async () => (await queue.getCompletedCount()) >= 105);
     assert.equal(await queue.getJobCountByTypes(), 105);
   });
+}
+
+for (const from of [...PACKAGES, 'bullmq']) {
+  for (const stop of ['pause', 'close']) {
+    test(`${from}: ${stop} of a worker that is not connected neither waits for runRetryDelay nor emits drained`, { timeout: 120_000 }, async (t) => {
+      const proxy = await startProxy(t);
+      proxy.cut();
+      const program = `
+        process.env.STEADFAST_JOBS_URL = '${proxy.url}';
+        const worker = new Worker('away', async () => {}, { connection, skipStalledCheck: true, runRetryDelay: 1e6 });
+        worker.on('drained', () => process.exit(2));
+        await new Promise((resolve) => worker.on('error', resolve));
+        await worker.${stop}();
+        process.exit(7);`;
+      assert.equal(await run(t, from, 'commonjs', program), 7);
+    });
+  }
 }

@@ -74,7 +74,7 @@ feature('workers that pause and close leave no job behind', async ({ queue, work
 
 feature('a worker that waits for a job pauses, and resumes', async ({ queue, worker }) => {
   const idle = worker(async () => {}, { drainDelay: 60 });
-  await eventually(() => idle.waiting);
+  await eventually(() => Boolean(idle.waiting));
   await idle.pause();
   const job = await queue.add('job', {});
   assert.equal(await job.getState(), 'waiting');
@@ -82,12 +82,31 @@ feature('a worker that waits for a job pauses, and resumes', async ({ queue, wor
   await eventually(() => job.isCompleted());
 });
 
+feature('close waits for the job whose handler has called it', async ({ queue, worker }) => {
+  const [, last] = await queue.addBulk(['first', 'closes'].map((name) => ({ name, data: {} })));
+  async function handle(job) {
+    if (job.name !== 'closes') return;
+    void closing.close();
+    for (const percent of [25, 50, 75]) await job.updateProgress(percent);
+  }
+  const closing = worker(handle, { concurrency: 5 });
+  await once(closing, 'closed');
+  assert.equal(await last.getState(), 'completed');
+});
+
 for (const doNotWaitActive of [false, true]) {
   feature(`after pause(${doNotWaitActive}), a worker keeps none of the jobs that it has gathered, and each runs once`, async ({ queue, worker }) => {
     const ran = [];
     const jobs = await queue.addBulk(Array(20).fill({ name: 'job', data: {} }));
     const paused = worker(async (job) => void ran.push(job.id), { concurrency: 5, lockDuration: 1e6 });
-    await once(paused, 'completed');
+    // The worker has two jobs then, and has begun neither.
+    await new Promise((resolve) => {
+      const createJob = paused.createJob.bind(paused);
+      paused.createJob = (raw, id) => {
+        if (id === jobs[1].id) resolve();
+        return createJob(raw, id);
+      };
+    });
     await paused.pause(doNotWaitActive);
     await eventually(async () => (await queue.getActiveCount()) === 0);
     paused.resume();

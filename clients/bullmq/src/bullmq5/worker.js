@@ -88,9 +88,15 @@ function adaptProcessing({ UnrecoverableError, Worker }) {
   }));
 }
 
+/**
+ * @param {any} worker It pauses or closes.
+ * @returns {Promise<unknown> | undefined}
+ */
+const endOfJobs = (worker) => worker.mainLoopRunning ?? worker.asyncFifoQueue?.waitAll();
+
 /** Early versions keep the jobs that they have gathered for the whole pause, or drop them. @param {any} worker */
 async function giveBackAfterPause(worker) {
-  await Promise.allSettled([worker.mainLoopRunning ?? worker.asyncFifoQueue?.waitAll()]);
+  await Promise.allSettled([endOfJobs(worker)]);
   if (worker.paused) backendOf(worker).giveBackQueued();
 }
 
@@ -101,12 +107,11 @@ function adaptPausing({ Worker }) {
       void giveBackAfterPause(this);
       await Promise.all([original.pause.apply(this, args), backendOf(this).disconnectBlocking()]);
     },
-  }));
-  if (Worker.prototype.mainLoop) return;
-  override(Worker.prototype, () => ({
-    // After an interrupted wait, an early loop adds an entry that lasts until `resume`. So `waitAll` must come first.
-    async whenCurrentJobsFinished() {
-      await Promise.all([this.asyncFifoQueue?.waitAll(), backendOf(this).disconnectBlocking()]);
+    // A paused early loop that is not waiting adds an entry that lasts until `resume`. `endOfJobs` must come before that.
+    async whenCurrentJobsFinished(isPause = true) {
+      // The caller may be a handler whose job the loop has not noted yet.
+      if (this.waiting || !isPause) await undefined;
+      await Promise.all([endOfJobs(this), backendOf(this).disconnectBlocking()]);
     },
   }));
 }

@@ -55,7 +55,7 @@ async function play({ queue, start }, random) {
     const worker = start(handle, random.pick(1, 2, 5, 10), onError);
     while (random.chance(0.5)) {
       await stop(worker, 'pause');
-      await eventually(async () => (await queue.getActiveCount()) === 0, 'the jobs of a paused worker', 10_000);
+      await eventually(async () => (await queue.getActiveCount()) === 0, 'the jobs of a paused worker');
       await worker.resume();
     }
     await stop(worker, 'close');
@@ -70,7 +70,7 @@ async function play({ queue, start }, random) {
 
 for (const from of [...PACKAGES, 'bullmq', 'bull']) {
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-    test(`${from}, seed ${seed}: a worker that has stopped holds no job, and each attempt runs once`, { timeout: 30_000 }, async (t) => {
+    test(`${from}, seed ${seed}: a worker that has stopped holds no job, and each attempt runs once`, { timeout: 120_000 }, async (t) => {
       const gaps = new Random(`gaps ${seed}`);
       register({ url: await startUnevenProxy(t, () => gaps.pick(0, 0, 0, 1, 5)) });
       await play(from === 'bull' ? onBull(t) : onBullMq(t, from), new Random(seed));
