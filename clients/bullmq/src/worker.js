@@ -49,11 +49,13 @@ function asFinal(error) {
   throw error.code === 'too-large' ? Object.assign(error, { name: 'UnrecoverableError' }) : error;
 }
 
-/** Keeps BullMQ from emitting `drained` for the next answer without a job. @param {{ drained: boolean }} worker */
+/** Keeps BullMQ from emitting `drained` for the next answer without a job. @param {any} worker */
 function suppressDrained(worker) {
-  const { drained } = worker;
-  worker.drained = true;
-  clock.setImmediate(() => (worker.drained = drained));
+  worker.nextJobFromJobData = (/** @type {unknown[]} */ ...args) => {
+    if (args[0]) return Object.getPrototypeOf(worker).nextJobFromJobData.apply(worker, args);
+    delete worker.nextJobFromJobData;
+    return undefined;
+  };
 }
 
 class WorkerBackend extends Getters {
@@ -67,7 +69,7 @@ class WorkerBackend extends Getters {
   #taking = new Set();
   /** Whether a job has begun since the last wait. */
   #isBusy = false;
-  /** @type {{ drained: boolean } | undefined} */
+  /** @type {object | undefined} */
   #worker;
   #lacksWorker = false;
   #checksStalls = false;

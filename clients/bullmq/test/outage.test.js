@@ -91,6 +91,20 @@ describe('an outage', { concurrency: true }, () => {
     assert.equal(idle.isRunning(), false);
   });
 
+  test('a worker that pauses and resumes while it cannot connect emits drained when it has seen its queue', async (t) => {
+    const { worker, proxy, cut } = await behindProxy(t);
+    await cut();
+    const idle = quiet(worker(async () => {}, { drainDelay: 60, runRetryDelay: 1e6, skipStalledCheck: true }));
+    const cutWhenDrained = [];
+    idle.on('drained', () => cutWhenDrained.push(proxy.isCut));
+    await eventually(() => Boolean(idle.mainLoopRunning));
+    await idle.pause();
+    idle.resume();
+    proxy.mend();
+    await eventually(() => Boolean(idle.waiting));
+    assert.deepEqual(cutWhenDrained, [false]);
+  });
+
   const failingFast = [
     [{ enableOfflineQueue: false }, /^Stream isn't writeable and enableOfflineQueue options is false/],
     [new Redis({ lazyConnect: true, enableOfflineQueue: false }), /^Stream isn't writeable/],
