@@ -32,7 +32,19 @@ function busyProcess(t, name, lockMs, concurrency = 1, ...flags) {
     await once(child, 'disconnect');
     return heard.filter((message) => message.startsWith('ran'));
   };
-  return { child, file, hears, end };
+  return { child, file, heard, hears, end };
+}
+
+/** Waits for a condition, and for a later commit. A machine that takes longer than the job's first lock has missed the time window. */
+function beforeLockEnds(queue, id, lockMs, condition) {
+  let lockedAt;
+  return eventually(async () => {
+    const holds = condition();
+    await queue.updateJobProgress(id, 0);
+    lockedAt ??= (await queue.getJob(id)).processedOn;
+    if (lockedAt && Date.now() > lockedAt + lockMs) throw new MissedWindow(`the lock of job ${id} may have ended before ${condition}`);
+    return holds;
+  }, String(condition));
 }
 
 async function assertRanOnce(queue, id) {
@@ -95,19 +107,25 @@ for (const [how, before, ...flags] of [['at its start', 0], ['with its reports',
     await queue.pause();
     const busy = busyProcess(t, name, lockMs, 3, ...flags);
     const names = [...Array(before).fill('gathers'), 'blocks', 'sibling', 'sibling'];
-    const [blocker, ...siblings] = (await queue.addBulk(names.map((name) => ({ name, data: busy.file })))).slice(before);
+    const jobs = await queue.addBulk(names.map((name) => ({ name, data: busy.file })));
+    const [blocker, ...siblings] = jobs.slice(before);
     await queue.resume();
-    await busy.hears('blocks');
+    await beforeLockEnds(queue, jobs[0].id, lockMs, () => busy.heard.includes('blocks'));
     return { ...busy, queue, worker, blocker, siblings };
   }
 
-  test(`jobs that a worker gets ${how} behind one that blocks it do not stall, and do not begin there`, async (t) => {
-    const { queue, worker, end, blocker, siblings } = await blockedSiblings(t, 3000);
-    worker(async () => {}, { ...STRICT, lockDuration: HOUR });
-    for (const { id } of siblings) await assertRanOnce(queue, id);
-    await eventually(() => blocker.isFailed());
-    assert.equal((await end()).at(-1), 'ran blocks');
-  });
+  test(`jobs that a worker gets ${how} behind one that blocks it do not stall, and do not begin there`, (t) =>
+    withTimeWindow(t.name, async (scale) => {
+      const lockMs = 3000 * scale;
+      const { queue, worker, end, blocker, siblings } = await blockedSiblings(t, lockMs);
+      worker(async () => {}, { ...STRICT, lockDuration: HOUR });
+      // The server looks for missing reports every 100 ms (docs/reference/job-protocol.md#idle-workers has their timeout).
+      const marksDueAt = Date.now() + Math.min(lockMs / 2, 2000) + 100;
+      await beforeLockEnds(queue, blocker.id, lockMs, () => Date.now() > marksDueAt);
+      for (const { id } of siblings) await assertRanOnce(queue, id);
+      await eventually(() => blocker.isFailed());
+      assert.equal((await end()).at(-1), 'ran blocks');
+    }));
 
   test(`jobs that a worker gets ${how} behind one that blocks it begin there if their locks still hold`, async (t) => {
     const { queue, file, siblings } = await blockedSiblings(t, HOUR);
@@ -168,15 +186,17 @@ test('a worker that is closed by force begins the job that it has announced, and
 });
 
 for (const what of ['blocks', 'kills']) {
-  test(`a job that ${what} its process at once stalls`, async (t) => {
-    const { name, queue, worker } = scene(t);
-    const { child, file, hears } = busyProcess(t, name, 1000);
-    await waits(queue);
-    const begun = what === 'kills' ? once(child, 'exit') : hears('blocks');
-    await Promise.all([queue.add(what, file), begun]);
-    const [job] = await next(worker(async () => {}, { ...STRICT, lockDuration: HOUR }), 'failed');
-    assert.equal(job.failedReason, 'job stalled more than allowable limit');
-  });
+  test(`a job that ${what} its process at once stalls`, (t) =>
+    withTimeWindow(t.name, async (scale) => {
+      const { name, queue, worker } = scene(t);
+      const lockMs = 1000 * scale;
+      const { child, file, heard } = busyProcess(t, name, lockMs);
+      await waits(queue);
+      const { id } = await queue.add(what, file);
+      await beforeLockEnds(queue, id, lockMs, () => child.signalCode === 'SIGKILL' || heard.includes('blocks'));
+      const [job] = await next(worker(async () => {}, { ...STRICT, lockDuration: HOUR }), 'failed');
+      assert.equal(job.failedReason, 'job stalled more than allowable limit');
+    }));
 }
 
 test('a worker that is closed by force takes no job with it', async (t) => {

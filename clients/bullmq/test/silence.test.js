@@ -5,14 +5,15 @@ const { once } = require('node:events');
 const net = require('node:net');
 const { describe, test } = require('node:test');
 const { steadfast } = require('..');
+const { freePort, startServer } = require('../../../tests/shared/node');
 const { eventually, next, scene, url } = require('./support');
 
-const { hostname, port } = new URL(url);
 /** With these, the shortest outage fails a call. */
 const STRICT = { connection: { enableOfflineQueue: false, maxRetriesPerRequest: 0 } };
 
 /** A relay that closes nothing. `freeze` holds the bytes of its connections, and of the next `count` ones, until `thaw`. */
-async function startRelay(t) {
+async function startRelay(t, target = url) {
+  const { hostname, port } = new URL(target);
   const relay = { pairs: [], toFreeze: 0 };
   const hold = ([client, server]) => [client.unpipe(server), server.unpipe(client)];
   const pass = ([client, server]) => client.pipe(server, { end: false }).pipe(client);
@@ -29,8 +30,8 @@ async function startRelay(t) {
 }
 
 /** All four kinds of clients behind a relay. `round` runs a job and a flow, and `check` says that each job ran once, without an error. */
-async function behindRelay(t) {
-  const relay = await startRelay(t);
+async function behindRelay(t, target) {
+  const relay = await startRelay(t, target);
   const made = scene(t, steadfast({ url: relay.url }));
   const [ran, added, errors] = [[], [], []];
   const all = [made.queueOf(made.name, STRICT), made.flows(STRICT), made.events(), made.worker(async (job) => void ran.push(job.id))];
@@ -82,7 +83,10 @@ describe('silence', { concurrency: true }, () => {
 });
 
 test('a blocked thread does not take the server for silent', async (t) => {
-  const { relay, round, check } = await behindRelay(t);
+  // Other tests can keep the shared server so busy that it really is silent.
+  const server = await startServer(['--headless', '--log-level', 'error', '--http-port', await freePort()]);
+  t.after(() => server.kill());
+  const { relay, round, check } = await behindRelay(t, server.url);
   const before = relay.pairs.length;
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000);
   await round();
