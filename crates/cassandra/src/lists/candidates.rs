@@ -16,7 +16,7 @@ use crate::error::Result;
 use crate::layout::keys::Tag;
 use crate::layout::{Position, Run};
 use crate::reads::runs::named_run;
-use crate::tree::{Entry, Snapshot};
+use crate::tree::{Entry, Scan, Snapshot};
 
 const ORDERED_STEP_MAX: usize = 256;
 
@@ -60,10 +60,10 @@ impl<'a> Source<'a> {
             false => STEP_MAX.min(32 * self.step),
         };
         let after = self.after.map(|position| ranking.rank(position));
-        let range = ranking.rest(span, self.after);
-        let mut rows = self.plan.tree.scan(range).reversed_if(ranking.is_descending());
+        let scan = |range| self.plan.tree.scan(range).reversed_if(ranking.is_descending());
+        let mut scans = ranking.rest(span, self.after).map(scan);
         for count in 0.. {
-            let Some(row) = rows.next().await? else { break };
+            let Some(row) = next_row(&mut scans).await? else { break };
             let candidate = self.candidate(span, &row).await?;
             let is_undecided = |it: &Candidate<'_>| it.known.matches(self.plan.filter).is_none();
             if let Some(shortcut) = self.shortcut
@@ -99,6 +99,16 @@ impl<'a> Source<'a> {
         let known = Known { group: &counter.group, position: Some(position), proven: span.proves };
         Ok((known.matches(filter) != Some(false)).then_some(Candidate { tree, position, known }))
     }
+}
+
+/// Reads the scans one after the other.
+async fn next_row(scans: &mut [Scan<'_>]) -> Result<Option<Entry>> {
+    for scan in scans {
+        if let Some(row) = scan.next().await? {
+            return Ok(Some(row));
+        }
+    }
+    Ok(None)
 }
 
 pub(super) struct Candidates<'a> {

@@ -73,19 +73,35 @@ impl<'a> Ranking<'a> {
         self.0.is_default || time > last_time
     }
 
-    /// A part of a span that has all its runs behind `after`.
-    pub(super) fn rest(self, span: &Span<'_>, after: Option<Position>) -> KeyRange {
+    /// Two parts of a span that have all its runs behind `after`, in the order in which to read them. The second is empty
+    /// unless the order is by descending close time.
+    pub(super) fn rest(self, span: &Span<'_>, after: Option<Position>) -> [KeyRange; 2] {
         let KeyRange { start, end } = span.range.clone();
+        let only = |range| [range, KeyRange::default()];
         let sorted = span.sorted.as_ref().filter(|it| it.by == self.time());
-        let Some((Sorted { prefix, by }, after)) = sorted.zip(after) else { return start..end };
+        let Some(Sorted { prefix, by }) = sorted else { return only(start..end) };
+        if self.0.is_default {
+            return only(match after {
+                Some(after) => start..end.min(after.key(prefix)),
+                None => start..end,
+            });
+        }
         let ties = |time| prefixed(&[&prefix[..], &ordered(time)].concat());
+        let between =
+            |low, high| start.clone().max(ties(low).start)..end.clone().min(ties(high).end);
+        let time = after.map(|it| if *by == Time::Start { it.start_time } else { it.close_time });
         match (by, self.is_descending()) {
-            _ if self.0.is_default => start..end.min(after.key(prefix)),
-            (Time::Start, true) => start..end.min(ties(after.start_time).end),
-            (Time::Start, false) => start.max(ties(after.start_time).start)..end,
-            (Time::Close, false) => start.max(ties(after.close_time).start)..end,
-            // Open runs are the last of this list, but the first of its scan.
-            (Time::Close, true) => start..end,
+            (_, false) => only(between(time.unwrap_or(i64::MIN), i64::MAX)),
+            (Time::Start, true) => only(between(i64::MIN, time.unwrap_or(i64::MAX))),
+            // Open runs are the last of this list, although their keys are the greatest.
+            (Time::Close, true) => {
+                let open = between(Position::OPEN, Position::OPEN);
+                match time {
+                    Some(Position::OPEN) => only(open),
+                    Some(time) => [between(i64::MIN, time), open],
+                    None => [between(i64::MIN, Position::OPEN - 1), open],
+                }
+            }
         }
     }
 }

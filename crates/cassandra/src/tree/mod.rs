@@ -21,4 +21,5 @@ pub(crate) use self::page::{Blob, Link, PageId, Size};
 pub(crate) use self::pages::{Pages, READS_OF_QUERY, Series};
 pub(crate) use self::range::{KeyRange, after, prefixed};
 pub(crate) use self::rewrite::{Rewritten, rewrite};
+pub(crate) use self::scan::Scan;
 pub(crate) use self::snapshot::Snapshot;
