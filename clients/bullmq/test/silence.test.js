@@ -85,8 +85,9 @@ describe('silence', { concurrency: true }, () => {
 test('a blocked thread does not take the server for silent', async (t) => {
   // Other tests can keep the shared server so busy that it really is silent.
   const server = await startServer(['--headless', '--log-level', 'error', '--http-port', await freePort()]);
-  t.after(() => server.kill());
-  const { relay, round, check } = await behindRelay(t, server.url);
+  // This hook comes last, because it throws after a panic, and Node.js then skips the later ones.
+  const killAfterTest = () => t.after(() => server.kill());
+  const { relay, round, check } = await behindRelay(t, server.url).finally(killAfterTest);
   const before = relay.pairs.length;
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000);
   await round();
