@@ -40,6 +40,7 @@ function beforeLockEnds(queue, id, lockMs, condition) {
   let lockedAt;
   return eventually(async () => {
     const holds = condition();
+    // This commit is a barrier: the server has then applied the marks and renewals from before the condition was read.
     await queue.updateJobProgress(id, 0);
     lockedAt ??= (await queue.getJob(id)).processedOn;
     if (lockedAt && Date.now() > lockedAt + lockMs) throw new MissedWindow(`the lock of job ${id} may have ended before ${condition}`);
@@ -110,6 +111,7 @@ for (const [how, before, ...flags] of [['at its start', 0], ['with its reports',
     const jobs = await queue.addBulk(names.map((name) => ({ name, data: busy.file })));
     const [blocker, ...siblings] = jobs.slice(before);
     await queue.resume();
+    // The lock of the first job ends first.
     await beforeLockEnds(queue, jobs[0].id, lockMs, () => busy.heard.includes('blocks'));
     return { ...busy, queue, worker, blocker, siblings };
   }
