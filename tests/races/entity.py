@@ -25,7 +25,7 @@ class Ending(StrEnum):
         return {
             Ending.RETRY: {"retry_policy": retry},
             Ending.CRON: {"cron_schedule": "@every 1s"},
-            Ending.RUN_TIMEOUT: {"retry_policy": retry, "run_timeout": 3 * SECOND},
+            Ending.RUN_TIMEOUT: {"retry_policy": retry, "run_timeout": 5 * SECOND},
         }.get(self, {})
 
     @property

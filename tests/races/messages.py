@@ -11,7 +11,11 @@ from ledger import Ledger, Reason
 from stage import together
 from temporalio import workflow
 from temporalio.api.workflowservice.v1 import QueryWorkflowRequest
-from temporalio.client import WithStartWorkflowOperation, WorkflowUpdateFailedError
+from temporalio.client import (
+    RPCTimeoutOrCancelledError,
+    WithStartWorkflowOperation,
+    WorkflowUpdateFailedError,
+)
 from temporalio.common import WorkflowIDConflictPolicy
 from temporalio.exceptions import ApplicationError
 from temporalio.service import RPCError, RPCStatusCode
@@ -44,8 +48,8 @@ def reason_of(error):
             return Reason.TRANSIENT
         case RPCError(status=RPCStatusCode.FAILED_PRECONDITION) if "paused" in error.message:
             return Reason.PAUSED
-        # Temporal's server leaves some queries without an answer when their run ends.
-        case RPCError(status=RPCStatusCode.CANCELLED | RPCStatusCode.DEADLINE_EXCEEDED) if IS_REFERENCE:
+        # Temporal's server leaves some calls without an answer when their run ends.
+        case RPCError(status=RPCStatusCode.CANCELLED | RPCStatusCode.DEADLINE_EXCEEDED) | RPCTimeoutOrCancelledError() if IS_REFERENCE:
             return Reason.TRANSIENT
     return Reason.OTHER
 
@@ -78,7 +82,7 @@ class Callers:
         try:
             await kind(self, message)
             self.taken[kind] += 1
-        except (RPCError, Refused, WorkflowUpdateFailedError) as error:
+        except (RPCError, RPCTimeoutOrCancelledError, Refused, WorkflowUpdateFailedError) as error:
             self.ledger.refuse(message, reason_of(error), f"{error!r} {getattr(error, 'status', '')!r} {error.__cause__ or ''}")
 
     async def during(self, coroutine, kinds):
@@ -87,8 +91,11 @@ class Callers:
 
         async def lead():
             nonlocal is_done
-            await coroutine
-            is_done = True
+            try:
+                await coroutine
+            finally:
+                # A cancellation alone may not end a caller, because the SDK turns that of an update into an error.
+                is_done = True
 
         async def keep_sending(kind):
             while not is_done:

@@ -44,8 +44,11 @@ class Action:
                 case Ending.RETRY:
                     raise ApplicationError("the run ends")
             await workflow.sleep(sdk.HOUR)
-        # If only the schedule ends the action, a lost request stops the schedule.
-        await workflow.sleep(sdk.HOUR if overlap in (Overlap.CANCEL_OTHER, Overlap.TERMINATE_OTHER) else INTERVAL)
+        if overlap in (Overlap.CANCEL_OTHER, Overlap.TERMINATE_OTHER):
+            # Only the schedule ends the action, so a lost request stops the schedule.
+            await workflow.sleep(sdk.HOUR)
+        elif disturbance.ending is not Ending.RUN_TIMEOUT:
+            await workflow.sleep(INTERVAL)
 
 
 def striker(stage):
