@@ -153,7 +153,7 @@ async fn exists(
     set: &str,
 ) -> Result<bool, CallError> {
     match frontend.node.shards.read_execution(namespace, Kind::QueueSet, set, None, |_| ()).await {
-        Err(CallError::Rejected(_)) => Ok(false),
+        Err(error) if error.is_final() => Ok(false),
         found => found.map(|()| true),
     }
 }

@@ -386,7 +386,7 @@ fn code_of(reason: Reason) -> Code {
 /// Why a call to an execution was not answered with what it asked for.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum CallError {
-    /// A rule said no; final.
+    /// A rule said no.
     #[error(transparent)]
     Rejected(#[from] Rejection),
     /// The node stops, or the store is away: nothing was decided, try again. UNAVAILABLE on the wire.
@@ -425,6 +425,11 @@ fn lost_pack(error: &StoreError) -> Option<String> {
 }
 
 impl CallError {
+    /// Whether a rule has refused the call for good. After any other error, the same call may succeed later.
+    pub fn is_final(&self) -> bool {
+        matches!(self, Self::Rejected(rejection) if !rejection.is_transient())
+    }
+
     /// The node does not take work any more.
     pub fn stopping() -> Self {
         Self::Unavailable("the server is shutting down".to_owned())

@@ -301,9 +301,7 @@ pub fn start_message(message: Message) -> Result<StartInput, Message> {
 pub fn start_answer(outcome: Result<Uuid, &Rejection>) -> Option<MessageAnswer> {
     match outcome {
         Ok(run_id) => Some(MessageAnswer::Started(run_id.to_string())),
-        Err(
-            Rejection::Internal(_) | Rejection::BusyWorkflow(_) | Rejection::ConcurrentLimit(_),
-        ) => None,
+        Err(rejection) if rejection.is_transient() => None,
         Err(Rejection::AlreadyStarted { .. }) => Some(MessageAnswer::AlreadyExists(())),
         Err(Rejection::InvalidArgument(_) | Rejection::FailedPrecondition(_)) => {
             Some(MessageAnswer::OverrideRefused(()))

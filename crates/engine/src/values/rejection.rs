@@ -153,6 +153,50 @@ pub enum Rejection {
 }
 
 impl Rejection {
+    /// Whether the refusal comes from a passing state, so that the same request may succeed later. Code that acts for somebody
+    /// else must then ask again: it may neither report a failure nor conclude that something does not exist.
+    ///
+    /// The match has no wildcard, so that each new variant needs a decision.
+    pub fn is_transient(&self) -> bool {
+        match self {
+            Self::BusyWorkflow(_)
+            | Self::ConcurrentLimit(_)
+            | Self::WorkflowNotReady(_)
+            | Self::CompletionPagesLost(_)
+            | Self::NeedsJournal => true,
+            // No rule has looked at the request. The execution is loaded again, restored or deleted, and then there is an answer.
+            Self::Internal(_) | Self::Quarantined => true,
+            Self::UpdateWithStart(of_update) => of_update.is_transient(),
+            Self::InvalidArgument(_)
+            | Self::FailedPrecondition(_)
+            | Self::AlreadyExists(_)
+            | Self::NotFound(_)
+            | Self::PermissionDenied(_)
+            | Self::WorkerDeploymentLimit(_)
+            | Self::Unimplemented(_)
+            | Self::WorkflowNotFound { .. }
+            | Self::RunNotFound { .. }
+            | Self::ChainNotFound
+            | Self::AlreadyCompleted
+            | Self::WorkflowTaskNotFound
+            | Self::WorkflowTaskHeartbeatTimeout
+            | Self::ActivityTaskNotFound
+            | Self::ActivityNotFound { .. }
+            | Self::AlreadyStarted { .. }
+            | Self::ActivityAlreadyStarted { .. }
+            | Self::StandaloneActivityNotFound { .. }
+            | Self::NexusOperationAlreadyStarted { .. }
+            | Self::NexusOperationNotFound { .. }
+            | Self::ScheduleExists { .. }
+            | Self::QueryFailed { .. }
+            | Self::UpdateAborted
+            | Self::UpdateNotFound { .. }
+            | Self::Stream { .. }
+            | Self::NamespaceNotFound { .. }
+            | Self::TaskGone => false,
+        }
+    }
+
     /// A short form for the most common refusal.
     pub fn invalid(message: impl Into<String>) -> Self {
         Self::InvalidArgument(message.into())

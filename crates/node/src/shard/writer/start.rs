@@ -132,9 +132,8 @@ impl Shard {
                 let answer = match outcome {
                     Ok(Reply::MessageAnswer(MessageAnswer::TooEarly(()))) => None,
                     Ok(Reply::MessageAnswer(answer)) => Some(answer),
-                    Err(CallError::Rejected(Rejection::Internal(_))) => None,
-                    Ok(_) | Err(CallError::Rejected(_)) => Some(missing),
-                    Err(_) => None,
+                    Err(error) if !error.is_final() => None,
+                    Ok(_) | Err(_) => Some(missing),
                 };
                 self.after_step(run_id, commit);
                 (answer, commit)

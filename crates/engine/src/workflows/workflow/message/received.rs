@@ -74,6 +74,7 @@ pub(crate) fn received(step: &mut Step<'_>, message: Message) -> Result<Reply, R
         | Message::ToEventBus(_) => MessageAnswer::Taken(()),
         Message::NexusOperationCompleted(completion) => match nexus::complete(step, *completion) {
             Ok(()) => MessageAnswer::Taken(()),
+            Err(rejection) if rejection.is_transient() => MessageAnswer::TooEarly(()),
             Err(_) => MessageAnswer::NotFound(()),
         },
         Message::ChildAwaits(child) => is_wanted(step.state, &child),
@@ -158,13 +159,8 @@ fn take_signal(step: &mut Step<'_>, signal: SignalExternal) -> MessageAnswer {
     if is_self(step, &from) || !is_for(step.state, &from) {
         return MessageAnswer::NotFound(());
     }
-    match signal::admit_any(step) {
-        Ok(()) => {}
-        // The run is about to close, and would then give the same answer.
-        Err(Rejection::AlreadyCompleted | Rejection::BusyWorkflow(_)) => {
-            return MessageAnswer::NotFound(());
-        }
-        Err(_) => return MessageAnswer::SignalLimit(()),
+    if let Err(rejection) = signal::admit_any(step) {
+        return refused_signal(&rejection);
     }
     // The earlier one has failed on its way, and comes again. If this run has refused it, this one comes again without it.
     if follows.is_some_and(|earlier| !step.state.request_ids.contains(earlier.as_str())) {
@@ -181,12 +177,16 @@ fn take_signal_request(
 ) -> MessageAnswer {
     match signal::signal(step, request) {
         Ok(_) => MessageAnswer::Taken(()),
-        Err(Rejection::AlreadyCompleted) => MessageAnswer::NotFound(()),
-        // A run that is closing may continue as new.
-        Err(Rejection::BusyWorkflow(_) | Rejection::ConcurrentLimit(_)) => {
-            MessageAnswer::TooEarly(())
-        }
-        Err(_) => MessageAnswer::SignalLimit(()),
+        Err(rejection) => refused_signal(&rejection),
+    }
+}
+
+/// A closing run may continue as new, or stay open. So its sender tries again, and reaches the run that is current then.
+fn refused_signal(rejection: &Rejection) -> MessageAnswer {
+    match rejection {
+        _ if rejection.is_transient() => MessageAnswer::TooEarly(()),
+        Rejection::AlreadyCompleted => MessageAnswer::NotFound(()),
+        _ => MessageAnswer::SignalLimit(()),
     }
 }
 

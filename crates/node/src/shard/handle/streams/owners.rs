@@ -86,7 +86,7 @@ impl Streams {
             .read_cell(target(namespace, kind, id.into(), run_id), move |it| ask(&it.state))
             .await
         {
-            Err(CallError::Rejected(rejection)) if rejection != Rejection::Quarantined => Ok(None),
+            Err(error) if error.is_final() => Ok(None),
             seen => seen,
         }
     }
