@@ -70,6 +70,7 @@ pub(crate) fn begin(step: &mut Step<'_>, worker: Worker<'_>) -> Option<WorkflowT
         } else {
             replay_time(left_out, task.attempt)
         },
+        is_closing: std::mem::take(&mut step.state.volatile.close_refused),
     });
     let messages = update::send(step.state, event_id, worker.resend);
     answer(step.state, worker.sticky).map(|task| WorkflowTask { messages, ..task })

@@ -30,7 +30,7 @@ use crate::workflows::workflow::state::update::{
 };
 use crate::workflows::workflow::step::Extras;
 
-/// The answer to an update that must be sent again: the run is about to close, or its chain has continued with another.
+/// The answer to a request that must be sent again: the run is about to close, or its chain has continued with another.
 pub(crate) const CLOSING: &str =
     "workflow operation can not be applied because workflow is closing";
 

@@ -8,6 +8,7 @@ use proto::temporal::api::workflowservice::v1::SignalWorkflowExecutionRequest;
 use crate::machine::Reply;
 use crate::values::rejection::Rejection;
 use crate::workflows::workflow::step::{Extras, Step};
+use crate::workflows::workflow::update::CLOSING;
 
 pub(crate) fn signal(
     step: &mut Step<'_>,
@@ -40,11 +41,8 @@ pub(crate) fn admit_any(step: &Step<'_>) -> Result<(), Rejection> {
     if !state.is_open() {
         return Err(Rejection::AlreadyCompleted);
     }
-    // The retry of a close that failed because of buffered events must succeed (docs/reference/behaviour.md#signals).
-    if state.volatile.close_contended && step.task_started() {
-        return Err(Rejection::BusyWorkflow(
-            "workflow operation can not be applied because workflow is closing".to_owned(),
-        ));
+    if state.is_closing() {
+        return Err(Rejection::BusyWorkflow(CLOSING.to_owned()));
     }
     let taken = state.core.signal_count + state.core.buffered_signals;
     if taken >= step.env.limits.signals_per_execution_max {

@@ -115,7 +115,7 @@ fn refuse_unready(step: &Step<'_>) -> Result<(), Rejection> {
                 .to_owned(),
         ));
     }
-    if step.state.volatile.close_contended && step.task_started() {
+    if step.state.is_closing() {
         return Err(Rejection::BusyWorkflow(CLOSING.to_owned()));
     }
     Ok(())

@@ -320,9 +320,8 @@ pub struct Start {
 /// Known in memory only.
 #[derive(Clone, Debug, Default)]
 pub struct Volatile {
-    /// A close command failed because of buffered events, and its retry must win: while that retry is
-    /// started, signals are refused (docs/reference/behaviour.md#signals).
-    pub close_contended: bool,
+    /// Buffered events have prevented a close. The next workflow task that starts takes this flag, as `is_closing`.
+    pub close_refused: bool,
     /// Updates that wait to be accepted or rejected, in the order in which they came.
     pub admitted: Vec<AdmittedUpdate>,
     /// The workflow tasks that failed since the last completed one.
@@ -378,6 +377,12 @@ impl State {
     ) -> Option<(&PendingWorkflowTask, &workflow_task::TaskStarted)> {
         let task = self.core.workflow_task.as_ref()?;
         Some((task, task.started.as_ref()?))
+    }
+
+    /// Whether a worker is retrying a refused close. Signals and updates must wait for the end of that one task, or a steady
+    /// stream of them would starve the close (docs/reference/behaviour.md#signals).
+    pub(crate) fn is_closing(&self) -> bool {
+        self.started_workflow_task().is_some_and(|(_, started)| started.is_closing)
     }
 
     /// When this run must be processed next: the earliest of all its timers and timeouts

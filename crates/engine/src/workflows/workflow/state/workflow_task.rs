@@ -64,6 +64,8 @@ pub struct TaskStarted {
     pub pages: Option<Box<CompletionPages>>,
     /// Time beyond the timeout, for a worker that must replay large inputs (docs/reference/behaviour.md#lean-histories).
     pub replay_time: Duration,
+    /// It is the first task after a close that buffered events have prevented.
+    pub is_closing: bool,
 }
 
 /// The first pages of a completion, until the last one arrives.

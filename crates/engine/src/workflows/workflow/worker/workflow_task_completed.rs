@@ -115,9 +115,8 @@ pub(crate) fn complete(
         let build = request.worker_version_stamp.as_ref();
         let build = build.filter(|build| !build.use_versioning);
         if step.state.is_paused() {
-            step.state.volatile.close_contended = false;
+            // The end of the pause schedules the next task.
         } else if news || moving || request.force_create_new_workflow_task {
-            step.state.volatile.close_contended &= news;
             let next = Next {
                 inline,
                 speculative: false,
@@ -130,13 +129,10 @@ pub(crate) fn complete(
                 // (docs/reference/behaviour.md#workflow-task-completion).
                 keep_original_time(step, original_scheduled_time);
             }
-        } else {
-            step.state.volatile.close_contended = false;
-            if update::any_to_send(step.state) {
-                // Updates that came while this task was started.
-                let next = Next { inline, speculative: inline, resend: true, build };
-                follow_up(step, next, &request.identity, &mut reply);
-            }
+        } else if update::any_to_send(step.state) {
+            // Updates that came while this task was started.
+            let next = Next { inline, speculative: inline, resend: true, build };
+            follow_up(step, next, &request.identity, &mut reply);
         }
         let control_queue = &request.worker_control_task_queue;
         start_eagerly(step, context.eager, &request.identity, control_queue, &mut reply);
@@ -164,12 +160,9 @@ fn refuse_close(step: &mut Step<'_>, eager: Vec<EventId>) -> Result<Reply, Rejec
     }
     update::reject_unprocessed(step);
     step.flush_buffer();
-    let goes_on = !step.state.is_paused();
-    step.state.volatile.close_contended = goes_on;
+    step.state.volatile.close_refused = true;
     // The close needs a task even if no news is left, because a command has canceled a fired timer.
-    if goes_on {
-        step.schedule_workflow_task();
-    }
+    step.schedule_workflow_task();
     step.refuse(Rejection::invalid(command::short_name(Cause::UnhandledCommand)))
 }
 
@@ -396,7 +389,7 @@ fn bad_command(step: &mut Step<'_>, bad: BadCommand, identity: &str) -> Result<R
         step.force_terminate(&message);
         return step.refuse(rejection);
     }
-    step.state.volatile.close_contended = unhandled;
+    step.state.volatile.close_refused = unhandled;
     if !unhandled {
         step.count_failed_task();
     }
