@@ -677,3 +677,24 @@ def test_a_reset_carries_an_accepted_update_over(w):
     attributes = accepted.workflow_execution_update_accepted_event_attributes
     assert not attributes.HasField("accepted_request")
     assert values_of(u.poll(w, "u1", "COMPLETED", run_id=w.run_id).outcome.success) == [1]
+
+
+@pytest.mark.ours
+def test_a_first_task_that_only_rejects_an_update_is_kept(w):
+    """An SDK could not tell that it was discarded, because `reset_history_event_id` would be 0."""
+    w.start(workflow_start_delay=seconds(3600))
+    waiting = u.send(w, "u1")
+    answer = u.complete(w, sent(w, "u1"), u.reject("u1"))
+    assert answer.reset_history_event_id == 0
+    assert waiting.result().outcome.failure.message == "no"
+    w.signal("s")
+    w.expect(
+        """
+        1 WorkflowExecutionStarted
+        2 WorkflowTaskScheduled
+        3 WorkflowTaskStarted
+        4 WorkflowTaskCompleted
+        5 WorkflowExecutionSignaled
+        6 WorkflowTaskScheduled
+        """
+    )

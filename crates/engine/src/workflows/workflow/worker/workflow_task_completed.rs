@@ -211,6 +211,11 @@ fn leaves_no_trace(step: &Step<'_>, request: &RespondWorkflowTaskCompletedReques
     {
         return false;
     }
+    // The answer names the event to which the worker must rewind. Before the first completed task that is 0, which SDKs read as
+    // "not discarded": they would skip the events that get the ids of this task.
+    if core.previous_started_event_id == 0 {
+        return false;
+    }
     let capabilities = request.capabilities.as_ref();
     let takes_events_again =
         capabilities.is_some_and(|c| c.discard_speculative_workflow_task_with_events);
