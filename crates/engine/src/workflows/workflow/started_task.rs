@@ -16,6 +16,7 @@ use proto::temporal::api::history::v1::{
     WorkflowTaskStartedEventAttributes, WorkflowTaskTimedOutEventAttributes,
 };
 
+use crate::machine::failure::SERVER_IDENTITY;
 use crate::machine::token::WorkflowTaskToken;
 use crate::machine::{Observation, WorkflowTask};
 use crate::routing::matching::WorkerId;
@@ -215,6 +216,21 @@ pub(crate) fn record(step: &mut Step<'_>) -> Option<Recorded> {
     let attributes = started_attributes(scheduled_event_id, &task, &started);
     let started_event_id = step.write_at(attributes, Extras::default(), started.time);
     Some(Recorded { scheduled_event_id, started_event_id })
+}
+
+/// Writes a started event for a task that the server is about to fail before any worker has had it. The state machines of many
+/// SDKs accept no failure of a task that has not started. Returns the event's id.
+pub(crate) fn record_without_worker(step: &mut Step<'_>, scheduled_event_id: EventId) -> EventId {
+    /// What Temporal's server shows as the claim of such a task.
+    const NO_REQUEST: &str = "emptyUuid";
+    let history_size_bytes = step.state.core.history_size;
+    step.write(WorkflowTaskStartedEventAttributes {
+        scheduled_event_id,
+        identity: SERVER_IDENTITY.to_owned(),
+        request_id: NO_REQUEST.to_owned(),
+        history_size_bytes,
+        ..WorkflowTaskStartedEventAttributes::default()
+    })
 }
 
 /// Whether a token belongs to the task that a worker has now. All of its fields must match.

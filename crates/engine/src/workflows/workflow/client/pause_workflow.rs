@@ -10,6 +10,7 @@ use proto::temporal::api::workflowservice::v1::PauseWorkflowExecutionRequest;
 use crate::machine::Reply;
 use crate::machine::failure::SERVER_IDENTITY;
 use crate::values::rejection::Rejection;
+use crate::workflows::workflow::started_task;
 use crate::workflows::workflow::step::{Extras, Step};
 
 pub(crate) fn pause(
@@ -47,8 +48,10 @@ fn fail_waiting_task(step: &mut Step<'_>) {
     let Some(scheduled_event_id) = waiting.map(|task| task.scheduled_event_id) else {
         return;
     };
+    let started_event_id = started_task::record_without_worker(step, scheduled_event_id);
     step.write(WorkflowTaskFailedEventAttributes {
         scheduled_event_id,
+        started_event_id,
         cause: Cause::WorkflowPauseRequestedBeforeTaskStarted as i32,
         identity: SERVER_IDENTITY.to_owned(),
         ..WorkflowTaskFailedEventAttributes::default()

@@ -16,9 +16,7 @@ use proto::temporal::api::enums::v1::{
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::failure::v1::{Failure, ResetWorkflowFailureInfo};
 use proto::temporal::api::history::v1::history_event::Attributes;
-use proto::temporal::api::history::v1::{
-    History, HistoryEvent, WorkflowTaskFailedEventAttributes, WorkflowTaskStartedEventAttributes,
-};
+use proto::temporal::api::history::v1::{History, HistoryEvent, WorkflowTaskFailedEventAttributes};
 use proto::temporal::api::workflow::v1::PostResetOperation;
 use proto::temporal::api::workflow::v1::post_reset_operation::Variant;
 use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
@@ -40,13 +38,11 @@ use crate::workflows::workflow::state::State;
 use crate::workflows::workflow::state::outbox::OutboxEntry;
 use crate::workflows::workflow::state::sizes::Filler;
 use crate::workflows::workflow::step::{Extras, Step};
-use crate::workflows::workflow::taken_requests;
 use crate::workflows::workflow::transition::NewRun;
+use crate::workflows::workflow::{started_task, taken_requests};
 
 /// Who terminates a run to make room for its reset (docs/reference/behaviour.md#reset).
 const RESETTER: &str = "history-resetter";
-/// The claim of a workflow task that nobody claimed.
-const NO_REQUEST: &str = "emptyUuid";
 /// How many replaced runs the new run names.
 const REPLACED_MAX: usize = 8;
 
@@ -395,14 +391,7 @@ fn fail_task(step: &mut Step<'_>, task_started: bool, reason: &str, base_run_id:
     let started_event_id = if task_started {
         step.state.last_event_id()
     } else {
-        let history_size_bytes = step.state.core.history_size;
-        step.write(WorkflowTaskStartedEventAttributes {
-            scheduled_event_id,
-            identity: SERVER_IDENTITY.to_owned(),
-            request_id: NO_REQUEST.to_owned(),
-            history_size_bytes,
-            ..WorkflowTaskStartedEventAttributes::default()
-        })
+        started_task::record_without_worker(step, scheduled_event_id)
     };
     let new_run_id = step.state.run_id.to_string();
     step.write_with(

@@ -205,10 +205,6 @@ impl Audit {
             A::WorkflowTaskCompletedEventAttributes(a) => {
                 self.task_ended(a.scheduled_event_id, a.started_event_id)?;
             }
-            A::WorkflowTaskFailedEventAttributes(a) if a.started_event_id == 0 => {
-                self.is(a.scheduled_event_id, T::WorkflowTaskScheduled)?;
-                self.settle(a.scheduled_event_id)?;
-            }
             A::WorkflowTaskFailedEventAttributes(a) => {
                 self.task_ended(a.scheduled_event_id, a.started_event_id)?;
             }
