@@ -116,6 +116,9 @@ pub enum UpdateStage {
     Completed(Box<Outcome>),
     /// An earlier run of the workflow has completed it.
     CompletedIn(Uuid),
+    /// A reset ended its run before its outcome. If the current run of the chain has it, it goes on there. The text is the id
+    /// of the chain's first run.
+    Reset(Arc<str>),
     /// The workflow will never accept it.
     Aborted(Rejection),
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine::Namespace;
 use engine::execution::UpdateStage;
 use engine::values::rejection::Rejection;
-use engine::workflows::workflow::{StartInput, StartReply, UpdateWorkflow};
+use engine::workflows::workflow::{StartInput, StartReply, State, UpdateWorkflow, cut_off};
 use proto::temporal::api::enums::v1::UpdateWorkflowExecutionLifecycleStage as Stage;
 use proto::temporal::api::update::v1::{Outcome, outcome};
 use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
@@ -85,7 +85,7 @@ impl Node {
                 update.of_chain = false;
                 continue;
             }
-            match follow(sent, wait).await {
+            match self.follow(namespace, workflow_id, update.id(), sent, wait).await {
                 // The run has closed before it accepted the update, but the chain goes on. Try the next run.
                 Err(CallError::Rejected(Rejection::BusyWorkflow(_))) if run_id.is_none() => {}
                 followed => return followed,
@@ -125,15 +125,84 @@ impl Node {
         update_id: &str,
         wait: UpdateWait,
     ) -> Result<Updated, CallError> {
-        let find = |run_id| self.shards.find_update(namespace, workflow_id, run_id, update_id);
-        let mut found = find(run_id).await?;
-        if let UpdateStage::CompletedIn(earlier) = found.stage {
-            found = find(Some(earlier)).await?;
-        }
-        follow(found, wait).await
+        let found = self.find_update(namespace, workflow_id, run_id, update_id).await?;
+        self.follow(namespace, workflow_id, update_id, found, wait).await
     }
 
-    /// Serves a validated ExecuteMultiOperation request. If the run closes before it accepts the update, this tries
+    /// Follows an update to the stage that its caller wants, also into the runs that resets open. If the wait ends before that,
+    /// the caller gets the current stage.
+    async fn follow(
+        &self,
+        namespace: &Arc<Namespace>,
+        workflow_id: &str,
+        update_id: &str,
+        mut update: FollowedUpdate,
+        wait: UpdateWait,
+    ) -> Result<Updated, CallError> {
+        let client_first = wait.deadline.is_some_and(|deadline| deadline <= wait.until);
+        let until = wait.deadline.map_or(wait.until, |deadline| deadline.min(wait.until));
+        loop {
+            if let UpdateStage::Reset(chain) = &update.stage {
+                let later = self.find_in_chain(namespace, workflow_id, chain, update_id).await?;
+                match later.filter(|later| later.run_id != update.run_id) {
+                    Some(later) => update = later,
+                    None => update.stage = cut_off(),
+                }
+                continue;
+            }
+            if let Some(updated) = reached(&update, wait.stage) {
+                return updated;
+            }
+            match timeout_at(until, update.advance()).await {
+                Err(_) if client_first => return Err(CallError::DeadlineExceeded),
+                // The caller asks again, as after each wait that ends early. The call itself must not run again on the shard's next
+                // owner: it may have started the workflow, or chosen an id.
+                Err(_) | Ok(Err(CallError::ShardNotHere(_))) => {
+                    return reached(&update, Stage::Unspecified).unwrap_or(Err(gone()));
+                }
+                Ok(advanced) => advanced?,
+            }
+        }
+    }
+
+    /// The update in the current run of a chain. `None` if that run does not know it, or if the id now has another chain.
+    async fn find_in_chain(
+        &self,
+        namespace: &Arc<Namespace>,
+        workflow_id: &str,
+        chain: &Arc<str>,
+        update_id: &str,
+    ) -> Result<Option<FollowedUpdate>, CallError> {
+        let found = async {
+            let found = self.find_update(namespace, workflow_id, None, update_id).await?;
+            let chain = Arc::clone(chain);
+            let is_ours = move |state: &State| state.first_execution_run_id() == &*chain;
+            let is_ours = self.shards.read(namespace, workflow_id, Some(found.run_id), is_ours);
+            Ok::<_, CallError>(is_ours.await?.then_some(found))
+        };
+        match found.await {
+            Err(error) if error.is_final() => Ok(None),
+            found => found,
+        }
+    }
+
+    /// Without a run id, this also finds an update that an earlier run of the chain has completed.
+    async fn find_update(
+        &self,
+        namespace: &Arc<Namespace>,
+        workflow_id: &str,
+        run_id: Option<Uuid>,
+        update_id: &str,
+    ) -> Result<FollowedUpdate, CallError> {
+        let find = |run_id| self.shards.find_update(namespace, workflow_id, run_id, update_id);
+        let found = find(run_id).await?;
+        match found.stage {
+            UpdateStage::CompletedIn(earlier) => find(Some(earlier)).await,
+            _ => Ok(found),
+        }
+    }
+
+    /// Serves a validated ExecuteMultiOperation request. If the chain ends before it accepts the update, this tries
     /// once more, because the start can open another run.
     pub async fn update_with_start(
         &self,
@@ -173,11 +242,11 @@ impl Node {
                 }
                 continue;
             }
-            match follow(sent, wait).await {
+            match self.follow(namespace, workflow_id, update.id(), sent, wait).await {
                 Ok(updated) => return Ok((started.reply, updated)),
-                Err(CallError::Rejected(Rejection::UpdateAborted | Rejection::BusyWorkflow(_)))
-                    if again && !opened =>
-                {
+                // The chain goes on with another run.
+                Err(CallError::Rejected(Rejection::BusyWorkflow(_))) if !opened => {}
+                Err(CallError::Rejected(Rejection::UpdateAborted)) if again && !opened => {
                     again = false
                 }
                 Err(CallError::Rejected(Rejection::UpdateAborted)) if !opened => {
@@ -211,34 +280,15 @@ impl Node {
     }
 }
 
-/// Follows an update to the stage that its caller wants. If the wait ends before that, the caller gets the current
-/// stage.
-async fn follow(mut update: FollowedUpdate, wait: UpdateWait) -> Result<Updated, CallError> {
-    let client_first = wait.deadline.is_some_and(|deadline| deadline <= wait.until);
-    let until = wait.deadline.map_or(wait.until, |deadline| deadline.min(wait.until));
-    loop {
-        if let Some(updated) = reached(&update, wait.stage) {
-            return updated;
-        }
-        match timeout_at(until, update.advance()).await {
-            Err(_) if client_first => return Err(CallError::DeadlineExceeded),
-            // The caller asks again, as after each wait that ends early. The call itself must not run again on the shard's next
-            // owner: it may have started the workflow, or chosen an id.
-            Err(_) | Ok(Err(CallError::ShardNotHere(_))) => {
-                return reached(&update, Stage::Unspecified).unwrap_or(Err(gone()));
-            }
-            Ok(advanced) => advanced?,
-        }
-    }
-}
-
 fn reached(update: &FollowedUpdate, wanted: Stage) -> Option<Result<Updated, CallError>> {
     let (stage, outcome) = match &update.stage {
         UpdateStage::Admitted => (Stage::Admitted, None),
         UpdateStage::Accepted => (Stage::Accepted, None),
         UpdateStage::Completed(outcome) => (Stage::Completed, Some((**outcome).clone())),
-        // Not seen here: the outcome was read before the update was followed.
-        UpdateStage::CompletedAt(_) | UpdateStage::CompletedIn(_) => return Some(Err(gone())),
+        // Not seen here: the caller has read the outcome, or has gone on to the run that has the update.
+        UpdateStage::CompletedAt(_) | UpdateStage::CompletedIn(_) | UpdateStage::Reset(_) => {
+            return Some(Err(gone()));
+        }
         UpdateStage::Aborted(why) => return Some(Err(CallError::Rejected(why.clone()))),
     };
     (stage as i32 >= wanted as i32).then_some(Ok(Updated { run_id: update.run_id, stage, outcome }))

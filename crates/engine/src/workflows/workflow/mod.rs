@@ -78,7 +78,7 @@ pub use time_skipping::{FastForwardPoll, poll_fast_forward};
 pub use transition::Transition;
 pub use unstored::{Unstored, unstored_events};
 pub(crate) use update::update_stage_in_chain;
-pub use update::{told_outcome, update_stage};
+pub use update::{cut_off, told_outcome, update_stage};
 
 /// One step of a run. The state changes only when this succeeds.
 ///

@@ -67,6 +67,7 @@ pub(crate) fn encode(state: &State) -> Option<Bytes> {
         operations: state.nexus_operations.iter().map(StubOperation::of).collect(),
         buffered: state.buffered_events().cloned().collect(),
         reset_run_id: core.reset_run_id.map(bytes_of).unwrap_or_default(),
+        ended_by_reset: core.ended_by_reset,
         opened_by_reset: start.reset.as_ref().map(|reset| encode_id(&reset.request_id)),
         ahead: i64::try_from(state.ahead().as_nanos()).ok()?,
         last_event_time: (core.last_event_time != close_time).then_some(core.last_event_time.0),
@@ -102,6 +103,7 @@ impl Stub {
         core.next_event_id = self.next_event_id;
         core.last_event_time = Timestamp(self.last_event_time.unwrap_or(self.close_time));
         core.reset_run_id = Uuid::from_slice(&self.reset_run_id).ok();
+        core.ended_by_reset = self.ended_by_reset;
         let ahead = Duration::from_nanos(u64::try_from(self.ahead).ok()?);
         core.time_skipping =
             (!ahead.is_zero()).then(|| Arc::new(TimeSkipping { ahead, ..TimeSkipping::default() }));

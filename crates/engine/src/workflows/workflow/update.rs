@@ -40,6 +40,9 @@ pub fn update_stage(state: &State, update_id: &str) -> Option<UpdateStage> {
         return Some(UpdateStage::CompletedAt(completed.0));
     }
     match state.updates.get(update_id) {
+        Some(_) if state.core.ended_by_reset => {
+            Some(UpdateStage::Reset(state.first_execution_run_id().into()))
+        }
         Some(PendingUpdate::Accepted(_)) if state.is_open() => Some(UpdateStage::Accepted),
         Some(PendingUpdate::Accepted(_)) => Some(cut_off()),
         Some(PendingUpdate::Admitted(_)) if !state.is_open() => {
@@ -202,30 +205,30 @@ fn sent_ids(state: &State) -> Vec<Arc<str>> {
     sent.map(|update| update.id.clone()).collect()
 }
 
-/// The run has closed: accepted updates fail. Callers of the others may try the next run, if there is one.
+/// The answer to an update that a closed run has not accepted. If the chain goes on, its caller may try the next run.
+pub(crate) fn after_close(step: &Step<'_>) -> Rejection {
+    if step.successor.is_some() || step.state.core.ended_by_reset {
+        Rejection::BusyWorkflow(CLOSING.to_owned())
+    } else {
+        Rejection::UpdateAborted
+    }
+}
+
+/// The run has closed: tells the callers of all its pending updates.
 pub(crate) fn close(step: &mut Step<'_>) {
     for update in std::mem::take(&mut step.state.volatile.admitted) {
-        let why = if step.successor.is_some() {
-            Rejection::BusyWorkflow(CLOSING.to_owned())
-        } else {
-            Rejection::UpdateAborted
-        };
-        step.tell_update(update.id, UpdateStage::Aborted(why));
+        step.tell_update(update.id, UpdateStage::Aborted(after_close(step)));
     }
-    let accepted: Vec<Arc<str>> = step
-        .state
-        .updates
-        .iter()
-        .filter(|(_, update)| matches!(update, PendingUpdate::Accepted(_)))
-        .map(|(id, _)| id.clone())
-        .collect();
-    for id in accepted {
-        step.tell_update(id, cut_off());
+    let state = &*step.state;
+    let accepted = state.updates.iter().filter(|(_, it)| matches!(it, PendingUpdate::Accepted(_)));
+    let stages = accepted.filter_map(|(id, _)| Some((id.clone(), update_stage(state, id)?)));
+    for (id, stage) in stages.collect::<Vec<_>>() {
+        step.tell_update(id, stage);
     }
 }
 
 /// The result of an accepted update whose run closes before the update completes.
-fn cut_off() -> UpdateStage {
+pub fn cut_off() -> UpdateStage {
     UpdateStage::Completed(Box::new(cut_off_outcome()))
 }
 

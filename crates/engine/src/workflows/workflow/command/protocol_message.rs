@@ -205,7 +205,7 @@ fn receive(step: &mut Step<'_>, context: &Context, message: &Message) -> Result<
     if !step.state.is_open() && !matches!(said, Said::Rejection(_)) {
         // Nothing can be recorded after the close.
         if matches!(at, Standing::Admitted | Standing::Sent) {
-            update::abort(step, &id, Rejection::UpdateAborted);
+            update::abort(step, &id, update::after_close(step));
         }
         return Ok(());
     }

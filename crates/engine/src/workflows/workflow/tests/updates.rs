@@ -129,6 +129,7 @@ pub(super) fn stage(stage: &UpdateStage) -> String {
             line.word(&outcome_text(Some(outcome)));
             line.0
         }
+        UpdateStage::Reset(_) => "reset".to_owned(),
         UpdateStage::Aborted(why) => format!("aborted: {why}"),
     }
 }

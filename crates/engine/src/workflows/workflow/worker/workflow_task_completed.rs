@@ -386,7 +386,10 @@ fn bad_command(step: &mut Step<'_>, bad: BadCommand, identity: &str) -> Result<R
         update::abort_sent(step);
         return step.refuse(rejection);
     }
-    update::abort_sent(step);
+    // A refused close is no fault of the updates. The next task brings them again.
+    if !unhandled {
+        update::abort_sent(step);
+    }
     if bad.ends_workflow {
         let message = bad.wire_message();
         started_task::fail(step, bad.cause, Some(bad.failure()), identity, "");
