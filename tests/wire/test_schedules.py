@@ -5,6 +5,7 @@ import uuid
 from datetime import datetime, timedelta
 
 import commands as c
+import history
 import pytest
 from client import TASK_TIMEOUT, eventually, payload, payloads, refused, seconds, value_of
 from google.protobuf.timestamp_pb2 import Timestamp
@@ -483,6 +484,34 @@ def test_cancel_other(schedule, w):
     w.complete(task, c.cancel())
     info = schedule.when_counts(action_count=2)
     assert info.recent_actions[0].start_workflow_status == 4
+
+
+@pytest.mark.ours
+@pytest.mark.parametrize("ending", ["continue-as-new", "retry", "reset"])
+def test_cancel_other_follows_the_chain(schedule, w, ending):
+    retries = {"initial_interval": seconds(3600)}
+    schedule.create(policies=nothing("CANCEL_OTHER"), retry_policy=retries)
+    schedule.trigger()
+    w.step(c.timer())
+    schedule.when_counts(action_count=1)
+    time_passes(schedule)
+    schedule.trigger()
+    task = w.poll()
+    if ending == "reset":
+        w.call(
+            "ResetWorkflowExecution",
+            workflow_execution=task.workflow_execution,
+            workflow_task_finish_event_id=4,
+            request_id="reset",
+        )
+    else:
+        w.complete(task, c.fail() if ending == "retry" else c.continue_as_new())
+    later = w.poll()
+    assert later.workflow_execution.run_id != task.workflow_execution.run_id
+    names = [history.event_name(event) for event in later.history.events]
+    assert names.count("WorkflowExecutionCancelRequested") == 1
+    w.complete(later, c.cancel())
+    schedule.when_counts(action_count=2)
 
 
 def test_terminate_other(schedule, w):

@@ -1,7 +1,7 @@
 //! The progress of a schedule: times that are due are put into the buffer, backfills continue, and buffered starts are
 //! taken as the overlap policies allow.
 
-use super::record::{Backfill, ChangeKind, Start, StartRequested, Stopped};
+use super::record::{Backfill, Change, ChangeKind, Start, StartRequested, Stopped};
 use super::spec::Next;
 use super::state::BACKFILL_BUFFER_MAX;
 use super::step::Step;
@@ -117,13 +117,16 @@ fn request_start(step: &mut Step<'_>, number: u64, allow_all: bool) -> bool {
     true
 }
 
-/// Cancels or terminates the running actions, unless that was requested before. An action whose start is not answered
-/// yet is stopped after the answer.
+/// Cancels or terminates the running actions. An action whose start is not answered yet is stopped after the answer.
+///
+/// Each new start repeats a cancel request, because an earlier version may have given it to one run of the chain alone.
 fn stop_running(step: &mut Step<'_>, terminate: bool) {
+    let is_new = |change: &Change| matches!(change.kind, Some(ChangeKind::Buffered(_)));
+    let is_repeated = step.changes().iter().any(is_new) && step.state.core.outbox.is_empty();
     let running = step.state.core.running.iter();
     let requested = running.filter(|running| match terminate {
         true => !running.terminated,
-        false => !running.cancelled,
+        false => !running.cancelled || is_repeated,
     });
     let numbers: Vec<u64> = requested.map(|running| running.number).collect();
     for number in numbers {

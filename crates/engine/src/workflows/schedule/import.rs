@@ -86,6 +86,7 @@ impl Foreign {
             run_id: Bytes::copy_from_slice(self.run_id.as_bytes()),
             number,
             is_backfill: false,
+            cancel: None,
         };
         all.into_iter().map(|(number, id)| (id.to_owned(), watcher(number))).collect()
     }

@@ -120,6 +120,7 @@ fn watcher(state: &State, start: &Start) -> Watcher {
         run_id: state.run_id.into_bytes().to_vec().into(),
         number: start.number,
         is_backfill: start.is_backfill,
+        cancel: None,
     }
 }
 

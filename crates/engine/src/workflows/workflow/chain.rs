@@ -18,7 +18,7 @@ use super::cron::carry_over;
 use super::open::Opening;
 use super::record::TakenUpdate;
 use super::step::Step;
-use super::{open, taken_requests, time_skipping, versioning};
+use super::{canceled_action, open, taken_requests, time_skipping, versioning};
 use crate::machine::Inherited;
 use crate::values::cron::Cron;
 use crate::values::retry;
@@ -83,18 +83,18 @@ pub(crate) fn next_cron(step: &mut Step<'_>) -> Option<Next> {
 /// The shortest time that the next run must wait: the runs of a chain begin some time apart, whatever continues it.
 /// For retries of runs that no worker has looked at, that time doubles with each attempt.
 fn pause_min(step: &Step<'_>) -> Duration {
-    /// The longest time between two runs that no worker has looked at.
-    const UNSEEN_MAX: Duration = Duration::from_secs(60);
     let core = &step.state.core;
-    let spacing = step.env.limits.chain_interval_min;
     let seen = core.previous_started_event_id > 0 || core.workflow_task_problem.is_some();
-    let spacing = if seen {
-        spacing
-    } else {
-        let doublings = u32::try_from(core.start.attributes.attempt - 1).unwrap_or(0);
-        retry::doubled(spacing, doublings, UNSEEN_MAX.max(spacing))
-    };
+    let spacing = if seen { step.env.limits.chain_interval_min } else { doubled_spacing(step) };
     spacing.saturating_sub(step.time().since(step.state.execution_time()))
+}
+
+/// The time between the runs of a chain, doubled for each retry so far.
+fn doubled_spacing(step: &Step<'_>) -> Duration {
+    const SPACING_MAX: Duration = Duration::from_secs(60);
+    let spacing = step.env.limits.chain_interval_min;
+    let doublings = u32::try_from(step.state.core.start.attributes.attempt - 1).unwrap_or(0);
+    retry::doubled(spacing, doublings, SPACING_MAX.max(spacing))
 }
 
 /// Retries if the workflow's policy allows it. Otherwise the cron's next run follows, if there is one.
@@ -259,11 +259,15 @@ fn waiting_callbacks(step: &Step<'_>) -> Vec<Callback> {
 /// Opens a run that carries on this one's chain.
 fn open_run(
     step: &mut Step<'_>,
-    next: Next,
+    mut next: Next,
     mut base: WorkflowExecutionStartedEventAttributes,
     inherited: Inherited,
     known: Known,
 ) {
+    if canceled_action::cancel_of(step.state).is_some() {
+        // The schedule's next action waits for this run, which only has to clean up.
+        next.backoff = next.backoff.min(doubled_spacing(step));
+    }
     base.versioning_override = None;
     inherited.put_into(&mut base, step.env.routing);
     let start = step.state.core.start.clone();
@@ -316,6 +320,9 @@ fn open_run(
         watcher: start.watcher.clone(),
         attributes,
     };
-    let (run, ()) = open::open(opening, step.now, step.env, |step| step.ensure_workflow_task());
+    let (run, ()) = open::open(opening, step.now, step.env, |step| {
+        canceled_action::repeat_cancel(step);
+        step.ensure_workflow_task();
+    });
     step.successor = Some(Box::new(run));
 }

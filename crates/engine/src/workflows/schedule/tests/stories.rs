@@ -114,8 +114,8 @@ fn a_full_buffer_drops_and_counts() {
 fn cancel_other() {
     let mut world = World::new(every(60, Overlap::CancelOther));
     world.pass(180);
-    // The action is cancelled once, and the buffered start waits for its end.
-    assert_eq!(world.take_log(), ["start 12:01:00", "cancel 12:01:00"]);
+    // Each due time asks the action to cancel, and the buffered start waits for its end.
+    assert_eq!(world.take_log(), ["start 12:01:00", "cancel 12:01:00", "cancel 12:01:00"]);
     world.finish(Status::Canceled);
     assert_eq!(world.take_log(), ["end 12:01:00", "start 12:03:00"]);
     assert_eq!(world.counts(), (2, 1, 0, 0, 0));

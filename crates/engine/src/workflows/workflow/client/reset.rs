@@ -39,7 +39,7 @@ use crate::workflows::workflow::state::outbox::OutboxEntry;
 use crate::workflows::workflow::state::sizes::Filler;
 use crate::workflows::workflow::step::{Extras, Step};
 use crate::workflows::workflow::transition::NewRun;
-use crate::workflows::workflow::{started_task, taken_requests};
+use crate::workflows::workflow::{canceled_action, started_task, taken_requests};
 
 /// Who terminates a run to make room for its reset (docs/reference/behaviour.md#reset).
 const RESETTER: &str = "history-resetter";
@@ -145,6 +145,7 @@ fn open(
     if let Some(signal) = stream_marks {
         step.write(*signal);
     }
+    canceled_action::repeat_cancel(&mut step);
     carry_out_post_operations(&mut step, request.post_reset_operations)?;
     // They may have ended while no run of this workflow was open.
     step.ask_children(|_| true);
@@ -304,7 +305,7 @@ fn created(
             origins,
             replaced_run_ids: replaced_runs(base, current),
         }),
-        watcher: start.watcher.clone(),
+        watcher: canceled_action::watcher_after_reset(base, current),
         taken_updates: start.taken_updates.clone(),
         earlier_starts: start.earlier_starts.clone(),
         cron_start: start.cron_start.clone(),

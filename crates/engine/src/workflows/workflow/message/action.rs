@@ -3,6 +3,7 @@
 use crate::machine::StopAction;
 use crate::workflows::workflow::client::{request_cancel, terminate};
 use crate::workflows::workflow::input::RequestCancel;
+use crate::workflows::workflow::record::ChangeKind;
 use crate::workflows::workflow::step::Step;
 
 /// Ends the run, because the schedule's overlap policy wants the chain to end. A newer chain with this id stays.
@@ -12,14 +13,14 @@ pub(super) fn stop(step: &mut Step<'_>, wish: StopAction) {
         return;
     }
     if wish.terminate {
-        terminate::record(step, wish.reason, None, wish.identity, Vec::new());
-    } else if !step.state.core.cancel_requested {
-        let request = RequestCancel {
-            reason: wish.reason,
-            identity: wish.identity,
-            request_id: wish.request_id,
-            ..RequestCancel::default()
-        };
+        return terminate::record(step, wish.reason, None, wish.identity, Vec::new());
+    }
+    if !step.state.core.cancel_requested {
+        let StopAction { reason, identity, request_id, .. } = wish.clone();
+        let request = RequestCancel { reason, identity, request_id, ..RequestCancel::default() };
         request_cancel::record(step, request, None);
+    }
+    if step.state.core.start.watcher.as_ref().is_some_and(|watcher| watcher.cancel.is_none()) {
+        step.change(ChangeKind::ActionCanceled(Box::new(wish)));
     }
 }

@@ -147,6 +147,11 @@ impl State {
             ChangeKind::RunDeadlineMoved(to) => {
                 self.core.run_deadline = (*to > 0).then_some(Timestamp(*to));
             }
+            ChangeKind::ActionCanceled(request) => {
+                if let Some(watcher) = &mut Arc::make_mut(&mut self.core.start).watcher {
+                    watcher.cancel = Some(request.clone());
+                }
+            }
             ChangeKind::ActivityPaused(paused) => self.activity_paused(paused, at),
             ChangeKind::ActivityUnpaused(unpaused) => self.activity_unpaused(unpaused),
             ChangeKind::ActivityReset(reset) => self.activity_reset(reset),

@@ -22,6 +22,7 @@ impl Script {
                 run_id: Bytes::from_static(&[7; 16]),
                 number,
                 is_backfill: false,
+                cancel: None,
             },
             request,
         };

@@ -164,6 +164,7 @@ impl<'a> Show<'a> {
             ChangeKind::JobRequested(id) => line.word(&format!("job requested scheduled={id}")),
             ChangeKind::JobWithdrawn(id) => line.word(&format!("job withdrawn scheduled={id}")),
             ChangeKind::JobForgotten(id) => line.word(&format!("job forgotten scheduled={id}")),
+            ChangeKind::ActionCanceled(_) => line.word("action canceled"),
             ChangeKind::RunDeadlineMoved(_) => line.word("run deadline moved"),
             // `cron.rs` tests it.
             ChangeKind::CronStatus(_) => return String::new(),
