@@ -1,7 +1,9 @@
 """`steadfast import --from-temporal` (docs/migrate/from-temporal.md#import-from-a-running-server), with the Python SDK."""
 
 import re
-from datetime import timedelta
+import time
+from datetime import datetime, timedelta
+from itertools import pairwise
 
 import commands
 import grpc
@@ -20,6 +22,7 @@ from temporalio.client import (
     ScheduleActionStartWorkflow,
     ScheduleIntervalSpec,
     ScheduleOverlapPolicy,
+    SchedulePolicy,
     ScheduleSpec,
     WorkflowExecutionStatus,
 )
@@ -268,11 +271,13 @@ async def test_the_work_ends_there_and_goes_on_here(temporal, tmp_path):
     command = ["import", "--from-temporal", "--address", temporal, *place]
     await fill(theirs)
     running = await listed(theirs, "ExecutionStatus = 'Running'")
-    assert "can still run this work" in steadfast(*command)
+    printed = steadfast(*command)
+    assert "can still run this work" in printed and "shop: 7 open runs" in printed
     assert await has_status(theirs.get_workflow_handle("order"), WorkflowExecutionStatus.RUNNING)
     # The repeat must not copy what the first has done there.
     for _ in range(2):
-        steadfast(*command, "--terminate-source")
+        printed = steadfast(*command, "--terminate-source")
+        assert "shop: 7 open runs" in printed and 'a worker has the activity "outside"' in printed
         for id_, _, _ in running:
             assert await has_status(theirs.get_workflow_handle(id_), WorkflowExecutionStatus.TERMINATED)
         assert (await theirs.get_schedule_handle("nightly").describe()).schedule.state.paused
@@ -283,6 +288,70 @@ async def test_the_work_ends_there_and_goes_on_here(temporal, tmp_path):
         ours = await Client.connect(server.address, namespace="shop")
         assert await listed(ours, "ExecutionStatus = 'Running'") == running
         assert not (await ours.get_schedule_handle("nightly").describe()).schedule.state.paused
+
+
+async def create_schedule(client, name, spec, overlap):
+    action = ScheduleActionStartWorkflow("Sleeper", 0, id=name, task_queue="orders")
+    policy = SchedulePolicy(overlap=overlap)
+    return await client.create_schedule(name, Schedule(action, spec, policy))
+
+
+async def has_listed(handle, client):
+    return handle.id in [entry.id async for entry in await client.list_schedules()]
+
+
+async def test_an_action_that_waits_for_its_jitter_keeps_its_time(temporal, tmp_path):
+    theirs, place = await Client.connect(temporal, namespace="shop"), ["-f", tmp_path / "app.db"]
+    # The jitter depends on the id of the namespace, which is another one here.
+    with serving(*place, "-n", "shop"):
+        pass
+    year = timedelta(days=365)
+
+    async def create_in_time():
+        """Temporal's scheduler may take the schedule up only after its due time."""
+        due = int(time.time()) + 3
+        interval = ScheduleIntervalSpec(year, timedelta(seconds=due) % year)
+        spec = ScheduleSpec(intervals=[interval], jitter=timedelta(days=40))
+        handle = await create_schedule(theirs, f"at-{due}", spec, ScheduleOverlapPolicy.SKIP)
+        times = (await handle.describe()).info.next_action_times
+        return times[0].timestamp() < due + year.total_seconds() and (due, handle, times)
+
+    due, handle, times = await until(create_in_time)
+
+    async def is_long_due():
+        return time.time() > due + 6 and await has_listed(handle, theirs)
+
+    await until(is_long_due)
+    steadfast("import", "--from-temporal", "--address", temporal, "-n", "shop", *place)
+    with serving(*place) as server:
+        ours = await Client.connect(server.address, namespace="shop")
+        assert (await ours.get_schedule_handle(handle.id).describe()).info.next_action_times == times
+
+
+async def test_each_buffered_action_runs_here_once(temporal, tmp_path):
+    theirs, place = await Client.connect(temporal, namespace="shop"), ["-f", tmp_path / "app.db"]
+    spec = ScheduleSpec(intervals=[ScheduleIntervalSpec(timedelta(seconds=2))])
+    handle = await create_schedule(theirs, "often", spec, ScheduleOverlapPolicy.BUFFER_ALL)
+
+    async def has_a_backlog():
+        info = (await handle.describe()).raw_description.info
+        return info.buffer_size >= 3 and await has_listed(handle, theirs) and await listed(theirs)
+
+    await until(has_a_backlog)
+    command = ["import", "--from-temporal", "--address", temporal, "-n", "shop", *place]
+    assert "not taken over" not in steadfast(*command, "--terminate-source")
+    moved_at = time.time()
+    with serving(*place) as server:
+        ours = await Client.connect(server.address, namespace="shop")
+
+        async def times_past_the_move():
+            ids = [run.id.removeprefix("often-") async for run in ours.list_workflows()]
+            times = sorted(datetime.fromisoformat(id_).timestamp() for id_ in ids)
+            return times[-1] > moved_at and times
+
+        async with worker(ours, is_moved=True):
+            times = await until(times_past_the_move)
+    assert {later - earlier for earlier, later in pairwise(times)} == {2}
 
 
 async def has_status(handle, status):

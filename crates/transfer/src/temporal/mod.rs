@@ -63,6 +63,7 @@ pub fn import<'a>(
                 // Last, because a schedule must know which of its workflows are still open.
                 schedules::take_all(&source, &writer, &mut runs).await?;
                 let mut report = runs.finish();
+                writer.summarize(&mut report).await?;
                 report.warnings.extend(source.newer_version().await);
                 report.warnings.extend(source.left_behind().await);
                 if report.problems.is_empty() {

@@ -1,22 +1,28 @@
 //! Ends the work of the imported namespaces on the Temporal server, so that a forgotten worker there cannot run it a second time.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use engine::execution::Kind;
-use engine::search::search_attributes::Value;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::schedule::v1::SchedulePatch;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1 as api;
+use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::report::Report;
-use super::runs::{AT_ONCE, IDENTITY, is_used_since, schedule_id};
+use super::runs::{AT_ONCE, IDENTITY, is_used_since};
 use super::source::{Failure, Source};
-use super::writer::Writer;
+use super::writer::{Writer, action_of};
 
 const REASON: &str = "moved to Steadfast";
+/// How long the schedules of a namespace may take to show their pauses. Temporal starts ten actions in a second by default.
+const PAUSE_TIMEOUT: Duration = Duration::from_secs(300);
+const PAUSE_POLL: Duration = Duration::from_millis(200);
+/// A run that no worker has had yet has its start and its first workflow task.
+const UNTOUCHED_EVENTS: i64 = 2;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
@@ -33,7 +39,7 @@ pub(super) async fn end(
     for ((source, writer), report) in namespaces.iter().zip(&mut *reports) {
         // No workflow has this id, so this only tries the permission.
         terminate(source, Uuid::new_v4().to_string(), String::new()).await?;
-        visit_all(source, writer, Pass::Check, report).await?;
+        visit_all(source, writer, Pass::Check, BTreeSet::new(), report).await?;
     }
     if reports.iter().any(|report| !report.problems.is_empty()) {
         return Ok(());
@@ -44,7 +50,8 @@ pub(super) async fn end(
     }
     for ((source, writer), report) in namespaces.iter().zip(reports) {
         pause_schedules(source, writer).await?;
-        visit_all(source, writer, Pass::Terminate, report).await?;
+        let actions = last_actions(source, writer, report).await?;
+        visit_all(source, writer, Pass::Terminate, actions, report).await?;
     }
     Ok(())
 }
@@ -63,14 +70,47 @@ async fn pause_schedules(source: &Source, writer: &Writer<'_>) -> Result<(), Fai
     Ok(())
 }
 
+/// The workflow ids of the last actions of all schedules. A scheduler shows its pause only when it has started the actions that it
+/// was about to start, so no other follows.
+async fn last_actions(
+    source: &Source,
+    writer: &Writer<'_>,
+    report: &mut Report,
+) -> Result<BTreeSet<String>, Failure> {
+    let until = Instant::now() + PAUSE_TIMEOUT;
+    let mut ids = BTreeSet::new();
+    for (schedule_id, _) in writer.notes(Kind::Schedule).await? {
+        let request =
+            api::DescribeScheduleRequest { namespace: source.namespace.clone(), schedule_id };
+        while let Some(described) = source.call(request.clone()).await? {
+            let actions = described.info.unwrap_or_default().recent_actions.into_iter();
+            ids.extend(
+                actions.filter_map(|action| Some(action.start_workflow_result?.workflow_id)),
+            );
+            if described.schedule.and_then(|it| it.state).is_some_and(|state| state.paused) {
+                break;
+            }
+            if Instant::now() >= until {
+                let id = &request.schedule_id;
+                report.problems.push(format!("schedule {id:?}: it has not paused there yet"));
+                break;
+            }
+            sleep(PAUSE_POLL).await;
+        }
+    }
+    Ok(ids)
+}
+
+/// Visits the open workflows there, and those with these ids.
 async fn visit_all(
     source: &Source,
     writer: &Writer<'_>,
     pass: Pass,
+    mut ids: BTreeSet<String>,
     report: &mut Report,
 ) -> Result<(), Failure> {
     // The list may lag behind, and the notes lack what schedules have started since.
-    let mut ids = running(source).await?;
+    ids.extend(running(source).await?);
     ids.extend(writer.notes(Kind::Workflow).await?.into_iter().map(|(_, note)| note.id));
     let mut visits =
         stream::iter(ids).map(|id| visit(source, writer, pass, id)).buffer_unordered(AT_ONCE);
@@ -112,9 +152,13 @@ async fn visit(
     let Some(info) = info.filter(|info| info.close_time.is_none()) else { return Ok(None) };
     let id = current.workflow_id;
     if !is_here(source, writer, &info).await? {
-        return Ok(Some(format!(
-            "workflow {id:?}: workers or clients still use the Temporal server; stop them"
-        )));
+        let cause = match action_of(&info) {
+            Some(_) if info.history_length <= UNTOUCHED_EVENTS => {
+                "its schedule has started it during the import; repeat the import"
+            }
+            _ => "workers or clients still use the Temporal server; stop them",
+        };
+        return Ok(Some(format!("workflow {id:?}: {cause}")));
     }
     if pass == Pass::Terminate {
         terminate(source, id, info.first_run_id).await?;
@@ -134,7 +178,7 @@ async fn terminate(source: &Source, workflow_id: String, chain: String) -> Resul
     source.call(request).await.map(drop)
 }
 
-/// Whether the store has this run as it is, the schedule that has started it, or an earlier run of its chain.
+/// Whether the store has this run as it is, a schedule that starts it again, or an earlier run of its chain.
 async fn is_here(
     source: &Source,
     writer: &Writer<'_>,
@@ -144,9 +188,7 @@ async fn is_here(
     if let Some(note) = writer.note(Kind::Workflow, &run.run_id).await? {
         return Ok(!is_used_since(source, &run, &note).await?);
     }
-    if let Some(Value::Keyword(id)) = schedule_id(info)
-        && writer.note(Kind::Schedule, &id).await?.is_some()
-    {
+    if writer.schedule_repeating(info).await?.is_some() {
         return Ok(true);
     }
     Ok(writer.is_chain_served(&info.first_run_id).await?)

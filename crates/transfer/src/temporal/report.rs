@@ -1,16 +1,17 @@
 //! What an import has done with one namespace.
 
-/// The most lines that a list keeps.
-const LINES_MAX: usize = 50;
+use std::collections::BTreeSet;
 
 #[derive(Debug, Default)]
 pub struct Report {
     pub namespace: String,
-    /// Runs that this import has written.
+    /// The open runs that the next server will continue, from this import and from earlier ones.
     pub open: u64,
+    /// The closed runs that this import has written.
     pub closed: u64,
-    /// Runs that an earlier import has written.
+    /// Runs that an earlier import has written, and that have closed or belong to a server.
     pub known: u64,
+    /// Counted like `open`.
     pub schedules: u64,
     /// What the operator must know.
     pub warnings: Lines,
@@ -18,30 +19,24 @@ pub struct Report {
     pub problems: Lines,
 }
 
-/// Sentences for the operator.
+/// Sentences for the operator, each once. None is left out, because each may name work that needs a hand.
 #[derive(Debug, Default)]
-pub struct Lines {
-    first: Vec<String>,
-    more: u64,
-}
+pub struct Lines(BTreeSet<String>);
 
 impl Lines {
     pub(super) fn push(&mut self, line: String) {
-        if self.first.contains(&line) {
-            return;
-        }
-        if self.first.len() < LINES_MAX { self.first.push(line) } else { self.more += 1 }
+        self.0.insert(line);
     }
 
     pub(super) fn extend(&mut self, lines: impl IntoIterator<Item = String>) {
-        lines.into_iter().for_each(|line| self.push(line));
+        self.0.extend(lines);
     }
 
     pub fn is_empty(&self) -> bool {
-        self.first.is_empty()
+        self.0.is_empty()
     }
 
     pub fn iter(&self) -> impl Iterator<Item = String> {
-        self.first.iter().cloned().chain((self.more > 0).then(|| format!("and {} more", self.more)))
+        self.0.iter().cloned()
     }
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use clock::wall_time;
 use engine::execution::{Execution, Kind, Watcher};
-use engine::search::search_attributes::{self, SearchAttributeType, Value};
 use engine::values::time::Timestamp;
 use engine::workflows::workflow::import::{self, Foreign, is_with_worker};
 use futures_util::{StreamExt as _, stream};
@@ -25,7 +24,7 @@ use uuid::Uuid;
 
 use super::report::Report;
 use super::source::{Failure, Source};
-use super::writer::{Note, Writer};
+use super::writer::{Note, Writer, action_of};
 use crate::error::MoveError;
 
 /// How many runs are read at the same time. Each has its whole history in memory.
@@ -46,8 +45,8 @@ type Name = (String, String);
 pub(super) struct Runs<'a> {
     taker: Taker<'a>,
     pub(super) report: Report,
-    /// The open runs that this import has written, with their warnings.
-    open: BTreeMap<Uuid, Vec<String>>,
+    /// The open runs that this import has met, for its progress.
+    open: BTreeSet<Uuid>,
     /// Why runs are missing or out of date. A later attempt may succeed.
     failed: BTreeMap<Name, String>,
     /// Whether all runs have been read once.
@@ -56,8 +55,10 @@ pub(super) struct Runs<'a> {
 
 /// What has happened to one run.
 enum Outcome {
-    /// It is as an earlier import has left it, or belongs to the server here.
+    /// An earlier import has written it as a closed run, or it belongs to the server here.
     Known,
+    /// It is open, and as an earlier import has left it.
+    Unchanged(Uuid),
     /// The Temporal server does not have it.
     Gone(Option<Uuid>),
     Written(Written),
@@ -67,7 +68,6 @@ struct Written {
     run_id: Uuid,
     status: Status,
     is_open: bool,
-    warnings: Vec<String>,
     /// Runs that must be here, too. Lists may lag behind and lack them.
     related: Vec<Name>,
     /// Whether a worker or a client has changed it since it was last read, or has started it during the import.
@@ -80,7 +80,7 @@ impl<'a> Runs<'a> {
         Self {
             report: Report { namespace: source.namespace.clone(), ..Report::default() },
             taker: Taker { source, writer, namespace_id, began: wall_time() },
-            open: BTreeMap::new(),
+            open: BTreeSet::new(),
             failed: BTreeMap::new(),
             is_checking: false,
         }
@@ -154,8 +154,12 @@ impl<'a> Runs<'a> {
         Ok(status)
     }
 
+    /// The id that the namespace has on the Temporal server.
+    pub(super) fn namespace_id(&self) -> &str {
+        &self.taker.namespace_id
+    }
+
     pub(super) fn finish(mut self) -> Report {
-        self.report.warnings.extend(self.open.into_values().flatten());
         let failed = self.failed.into_iter();
         self.report.problems.extend(failed.map(|((id, run_id), cause)| match &*run_id {
             "" => format!("workflow {id:?}: {cause}"),
@@ -216,14 +220,15 @@ impl<'a> Runs<'a> {
         let mut related = Vec::new();
         match outcome {
             Ok(Outcome::Known) => self.report.known += u64::from(!self.is_checking),
-            Ok(Outcome::Gone(run_id)) => drop(run_id.and_then(|run_id| self.open.remove(&run_id))),
+            Ok(Outcome::Unchanged(run_id)) => drop(self.open.insert(run_id)),
+            Ok(Outcome::Gone(run_id)) => drop(run_id.map(|run_id| self.open.remove(&run_id))),
             Ok(Outcome::Written(written)) => {
                 if written.was_used && self.is_checking {
                     let text = "workers or clients still use the Temporal server; stop them";
                     self.report.problems.push(text.to_owned());
                 }
                 if written.is_open {
-                    self.open.insert(written.run_id, written.warnings);
+                    self.open.insert(written.run_id);
                 } else {
                     self.open.remove(&written.run_id);
                     self.report.closed += 1;
@@ -310,12 +315,12 @@ impl Taker<'_> {
             .as_ref()
             .and_then(info)
             .map(|info| (info.history_length, info.state_transition_count));
-        let known = before
-            .as_ref()
-            .and_then(Option::as_ref)
-            .map(|note| (note.history_length, note.transitions));
-        if watcher.is_none() && known.is_some() && known == progress {
-            return Ok(Outcome::Known);
+        let note = before.as_ref().and_then(Option::as_ref);
+        let known = note.map(|note| (note.history_length, note.transitions));
+        // The note of an earlier version lacks the warnings.
+        let is_complete = note.is_some_and(|note| self.writer.is_waiting(note));
+        if watcher.is_none() && is_complete && known == progress {
+            return Ok(Outcome::Unchanged(key.run_id));
         }
         let open = description.as_ref().and_then(info).filter(|info| info.close_time.is_none());
         if self.is_action_of_served_schedule(open).await? {
@@ -342,7 +347,16 @@ impl Taker<'_> {
             Some((length, _)) => is_used_after(&events, length),
             None => info(&description).is_some_and(|info| is_started_by_client(info, self.began)),
         };
-        let (warnings, mut related) = (warnings(workflow_id, &description), children(&description));
+        let (history_length, transitions) = progress;
+        let warnings = warnings(workflow_id, &description);
+        let note = Note {
+            id: workflow_id.clone(),
+            history_length,
+            transitions,
+            warnings,
+            ..Note::default()
+        };
+        let mut related = children(&description);
         let foreign = Foreign {
             workflow_id: key.id.clone(),
             run_id: key.run_id,
@@ -376,8 +390,7 @@ impl Taker<'_> {
             self.writer.delete(key.clone()).await?;
         }
         if is_open {
-            let remembered =
-                self.writer.remember(Kind::Workflow, &run.run_id, workflow_id, progress);
+            let remembered = self.writer.remember(Kind::Workflow, &run.run_id, note);
             tokio::try_join!(remembered, self.writer.remember_chain(chain))?;
         }
         match self.writer.write(&Execution::Workflow(state), records, is_current).await {
@@ -389,14 +402,7 @@ impl Taker<'_> {
         if !is_open && before.is_some() {
             self.writer.forget(Kind::Workflow, &run.run_id).await?;
         }
-        Ok(Outcome::Written(Written {
-            run_id: key.run_id,
-            status,
-            is_open,
-            warnings,
-            related,
-            was_used,
-        }))
+        Ok(Outcome::Written(Written { run_id: key.run_id, status, is_open, related, was_used }))
     }
 
     /// A server may have started here by accident, before the last import. Its copy of a run then lacks all later work.
@@ -471,8 +477,8 @@ impl Taker<'_> {
         &self,
         info: Option<&WorkflowExecutionInfo>,
     ) -> Result<bool, StoreError> {
-        let Some(Value::Keyword(id)) = info.and_then(schedule_id) else { return Ok(false) };
-        let note = self.writer.note(Kind::Schedule, &id).await?;
+        let Some(info) = info else { return Ok(false) };
+        let note = self.writer.schedule_repeating(info).await?;
         Ok(note.is_some_and(|note| self.writer.is_served(&note)))
     }
 }
@@ -485,17 +491,11 @@ fn parse(run_id: &str) -> Result<Uuid, Failure> {
     Uuid::try_parse(run_id).map_err(|_| Failure::OfOne("its run id is not a UUID".to_owned()))
 }
 
-/// The schedule that has started a run.
-pub(super) fn schedule_id(info: &WorkflowExecutionInfo) -> Option<Value> {
-    let payload = info.search_attributes.as_ref()?.indexed_fields.get("TemporalScheduledById")?;
-    search_attributes::decode(payload, SearchAttributeType::Keyword).ok()?
-}
-
 /// Whether a run began after `time`, and not because of a parent, a schedule or an earlier run.
 fn is_started_by_client(info: &WorkflowExecutionInfo, time: Timestamp) -> bool {
     info.start_time.is_some_and(|start| Timestamp::from_proto(&start) > time)
         && info.parent_execution.is_none()
-        && schedule_id(info).is_none()
+        && action_of(info).is_none()
         && info.execution.as_ref().is_some_and(|run| run.run_id == info.first_run_id)
 }
 

@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use super::runs::{OLDER_COPY, Runs};
 use super::source::{Failure, Source};
-use super::writer::Writer;
+use super::writer::{Note, Writer};
 use crate::error::MoveError;
 
 pub(super) async fn take_all(
@@ -72,10 +72,10 @@ async fn take(
     if note.is_none() && ours.is_some() {
         return Err(Failure::OfOne("another schedule has this id here".to_owned()));
     }
-    let read_at = wall_time();
     let request =
         DescribeScheduleRequest { namespace: source.namespace.clone(), schedule_id: id.to_owned() };
     let mut description = source.call(request).await?;
+    let read_at = wall_time();
     if let Some(description) = &mut description {
         let spec = description.schedule.get_or_insert_default().spec.get_or_insert_default();
         canonicalize(spec).map_err(|error| Failure::OfOne(error.to_string()))?;
@@ -86,29 +86,38 @@ async fn take(
     let Some(description) = description else {
         return Ok(writer.forget(Kind::Schedule, id).await?);
     };
-    if let Some(waiting) =
-        description.info.as_ref().map(|info| info.buffer_size).filter(|size| *size > 0)
-    {
-        let text = format!(
-            "schedule {id:?}: buffered actions are not taken over ({waiting}); a backfill repeats them"
-        );
-        runs.report.warnings.push(text);
-    }
     // The schedule will not take these actions again. This comes before `watch`, because it would drop a watcher.
     let recent = description.info.iter().flat_map(|info| &info.recent_actions);
     let times = recent.filter_map(|action| action.actual_time.as_ref()).map(Timestamp::from_proto);
     if let Some(last) = times.max() {
         runs.take_actions(id, last).await?;
     }
-    let mut schedule = Foreign::new(id.to_owned(), Uuid::now_v7(), description, read_at);
+    let mut schedule =
+        Foreign::new(runs.namespace_id(), id.to_owned(), Uuid::now_v7(), description, read_at);
     for (workflow_id, watcher) in schedule.awaited() {
         if let Some(status) = runs.watch(workflow_id, watcher.clone()).await? {
             schedule.ended(&watcher, status);
         }
     }
+    let note = note_of(id, &schedule);
     let (state, record) = schedule.import(&mut writer.now(&workflow_id(id)), writer.env());
-    writer.remember(Kind::Schedule, id, id, (0, 0)).await?;
+    writer.remember(Kind::Schedule, id, note).await?;
     writer.write(&Execution::Schedule(Box::new(state)), vec![record], true).await?;
-    runs.report.schedules += 1;
     Ok(())
+}
+
+fn note_of(id: &str, schedule: &Foreign) -> Note {
+    let unknown = schedule.unknown_actions();
+    let warning = (unknown > 0).then(|| {
+        format!(
+            "schedule {id:?}: buffered actions are not taken over ({unknown}), because Temporal does not show their times; \
+             a trigger or a backfill repeats them"
+        )
+    });
+    Note {
+        id: id.to_owned(),
+        warnings: Vec::from_iter(warning),
+        takes_times_after: schedule.takes_times_after().0,
+        ..Note::default()
+    }
 }

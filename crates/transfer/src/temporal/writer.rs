@@ -9,16 +9,20 @@ use bytes::Bytes;
 use clock::wall_time;
 use engine::execution::{Execution, Kind};
 use engine::routing::deployment::Routing;
+use engine::search::search_attributes::{self, SearchAttributeType, Value};
 use engine::values::ids::Now;
 use engine::values::limits::Limits;
 use engine::values::steady_time::SteadyTime;
+use engine::values::time::Timestamp;
 use engine::workflows::workflow::Record;
 use engine::{Env, Namespace};
 use node::shard::{self, Sequencer, slot_of};
 use prost::Message;
+use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use store::{ExecutionKey, Loaded, NewRecord, RecordRange, Snapshot, StoreError, Write};
 use uuid::Uuid;
 
+use super::report::Report;
 pub(super) use crate::schemas::notes::Note;
 use crate::target::Target;
 
@@ -38,6 +42,19 @@ fn packed(records: Vec<Bytes>) -> Vec<Bytes> {
         _ => bytes,
     };
     (1..).zip(records).map(pack).collect()
+}
+
+/// The schedule that has started a run, and the due time without jitter.
+pub(super) fn action_of(info: &WorkflowExecutionInfo) -> Option<(String, Timestamp)> {
+    let fields = &info.search_attributes.as_ref()?.indexed_fields;
+    let value = |name: &str, kind| search_attributes::decode(fields.get(name)?, kind).ok()?;
+    let Value::Keyword(id) = value("TemporalScheduledById", SearchAttributeType::Keyword)? else {
+        return None;
+    };
+    match value("TemporalScheduledStartTime", SearchAttributeType::Datetime) {
+        Some(Value::Datetime(due)) => Some((id, Timestamp(due))),
+        _ => Some((id, Timestamp::from_proto(info.start_time.as_ref()?))),
+    }
 }
 
 pub(super) struct Writer<'a> {
@@ -190,24 +207,46 @@ impl<'a> Writer<'a> {
         note.unserved != self.unserved
     }
 
+    /// Whether no server has started since this program wrote the execution. Then its note says all about it.
+    pub(super) fn is_waiting(&self, note: &Note) -> bool {
+        note.written_under == self.unserved
+    }
+
     pub(super) async fn remember(
         &self,
         kind: Kind,
         name: &str,
-        id: &str,
-        (history_length, transitions): (i64, i64),
+        note: Note,
     ) -> Result<(), StoreError> {
-        let note = Note {
-            unserved: self.unserved.clone(),
-            id: id.to_owned(),
-            history_length,
-            transitions,
-        };
+        let unserved = self.unserved.clone();
+        let note = Note { written_under: unserved.clone(), unserved, ..note };
         self.target.note(&self.note_key(kind, name), Some(note.encode_to_vec().into())).await
+    }
+
+    /// Adds the open executions of this and earlier imports to the report, with their warnings.
+    pub(super) async fn summarize(&self, report: &mut Report) -> Result<(), StoreError> {
+        for (kind, count) in
+            [(Kind::Workflow, &mut report.open), (Kind::Schedule, &mut report.schedules)]
+        {
+            let mut notes = self.notes(kind).await?;
+            notes.retain(|(_, note)| self.is_waiting(note));
+            *count = notes.len() as u64;
+            report.warnings.extend(notes.into_iter().flat_map(|(_, note)| note.warnings));
+        }
+        Ok(())
     }
 
     pub(super) async fn forget(&self, kind: Kind, name: &str) -> Result<(), StoreError> {
         self.target.note(&self.note_key(kind, name), None).await
+    }
+
+    /// The note of the schedule that has started a run there, if it takes the same due time here. Then that run is a double.
+    pub(super) async fn schedule_repeating(
+        &self,
+        info: &WorkflowExecutionInfo,
+    ) -> Result<Option<Note>, StoreError> {
+        let Some((id, due)) = action_of(info) else { return Ok(None) };
+        Ok(self.note(Kind::Schedule, &id).await?.filter(|note| due.0 > note.takes_times_after))
     }
 
     /// The Temporal server may add runs to a chain by itself: for a retry or a cron, after a timeout.

@@ -205,6 +205,7 @@ impl State {
         core.buffer_dropped = imported.buffer_dropped;
         core.running.clone_from(&imported.running);
         core.recent.clone_from(&imported.recent);
+        core.jitter_namespace.clone_from(&imported.jitter_namespace);
         let running = core.running.iter().map(|running| running.number);
         let numbers = core.recent.iter().map(|recent| recent.number).chain(running);
         core.last_number = numbers.fold(core.last_number, u64::max);

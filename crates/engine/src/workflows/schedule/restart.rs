@@ -45,5 +45,6 @@ fn imported(core: &Core) -> Imported {
         buffer_dropped: core.buffer_dropped,
         running: core.running.clone(),
         recent: core.recent.clone(),
+        jitter_namespace: core.jitter_namespace.clone(),
     }
 }

@@ -1,5 +1,6 @@
 //! The state of a schedule: a fold of its journal. The in-memory part is derived from it after each step.
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -229,7 +230,11 @@ impl State {
 
     /// With it, each schedule has its own jitter.
     pub(super) fn jitter_seed(&self) -> String {
-        format!("{}-{}", self.namespace_id, self.core.schedule_id)
+        let Core { jitter_namespace, schedule_id, .. } = &self.core;
+        match jitter_namespace.is_empty() {
+            true => jitter_seed(self.namespace_id, schedule_id),
+            false => jitter_seed(jitter_namespace, schedule_id),
+        }
     }
 
     pub(super) fn compile(&mut self) {
@@ -319,6 +324,10 @@ impl State {
                 !state.paused && (!state.limited_actions || state.remaining_actions > 0)
             })
     }
+}
+
+pub(super) fn jitter_seed(namespace_id: impl Display, schedule_id: &str) -> String {
+    format!("{namespace_id}-{schedule_id}")
 }
 
 pub(super) fn overlap_policy(policies: Option<&SchedulePolicies>) -> Overlap {

@@ -1,7 +1,10 @@
 //! Makes a schedule from what the API of a Temporal server shows of it (docs/migrate/from-temporal.md#import-from-a-running-server).
 
+mod handover;
+#[cfg(test)]
+mod tests;
+
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use proto::temporal::api::common::v1::WorkflowExecution;
@@ -10,16 +13,15 @@ use proto::temporal::api::schedule::v1::ScheduleActionResult;
 use proto::temporal::api::workflowservice::v1::DescribeScheduleResponse;
 use uuid::Uuid;
 
+use self::handover::Handover;
 use super::record::{ChangeKind, Created, Imported};
-use super::state::{RECENT_MAX, Recent, Running, State};
+use super::state::{RECENT_MAX, Recent, Running, State, jitter_seed};
 use super::step::Step;
+use super::{advance, due_times};
 use crate::Env;
 use crate::machine::{Reply, Watcher};
 use crate::values::ids::Now;
 use crate::values::time::Timestamp;
-
-/// The other server may take an action this long after its time.
-const LATE_MAX: Duration = Duration::from_secs(5);
 
 /// A schedule on another server.
 #[derive(Debug)]
@@ -28,17 +30,23 @@ pub struct Foreign {
     run_id: Uuid,
     description: DescribeScheduleResponse,
     imported: Imported,
+    handover: Handover,
 }
 
 impl Foreign {
-    /// The other server gave `description` at the time `read_at`. Its spec is canonical. `run_id` is a new one.
+    /// The other server gave `description` just before the time `read_at`. Its spec is canonical. `namespace_id` is the id on that
+    /// server, and `run_id` is a new one.
     pub fn new(
+        namespace_id: &str,
         schedule_id: String,
         run_id: Uuid,
         mut description: DescribeScheduleResponse,
         read_at: Timestamp,
     ) -> Self {
         let info = description.info.take().unwrap_or_default();
+        let schedule = description.schedule.get_or_insert_default();
+        let handover =
+            Handover::of(schedule, &info, &jitter_seed(namespace_id, &schedule_id), read_at);
         let time =
             |wire: Option<proto::Timestamp>| wire.map_or(0, |time| Timestamp::from_proto(&time).0);
         let (create_time, update_time) = (time(info.create_time), time(info.update_time));
@@ -54,21 +62,30 @@ impl Foreign {
             let number = same.map_or(number, |recent| recent.number);
             Running { number, execution: execution.clone(), cancelled: false, terminated: false }
         });
-        let taken = shown.iter().map(|action| time(action.schedule_time));
         let imported = Imported {
             create_time,
             update_time,
-            processed_to: taken
-                .chain([create_time, update_time])
-                .fold(read_at.before(LATE_MAX).0, i64::max),
+            processed_to: handover.processed_to.0,
             action_count: info.action_count,
             missed_catchup_window: info.missed_catchup_window,
             overlap_skipped: info.overlap_skipped,
             buffer_dropped: info.buffer_dropped,
             running: running.collect(),
             recent,
+            jitter_namespace: namespace_id.to_owned(),
         };
-        Self { schedule_id, run_id, description, imported }
+        Self { schedule_id, run_id, description, imported, handover }
+    }
+
+    /// The schedule here takes the due times after this one. It is a nominal time.
+    pub fn takes_times_after(&self) -> Timestamp {
+        let first = self.handover.buffered.first();
+        first.map_or(self.handover.processed_to, |start| Timestamp(start.nominal_time - 1))
+    }
+
+    /// How many buffered actions cannot be taken over, because the API does not show their times.
+    pub fn unknown_actions(&self) -> usize {
+        self.handover.unknown
     }
 
     /// The ids of the workflows whose ends the schedule waits for. The caller imports each with its watcher, or calls
@@ -119,6 +136,9 @@ impl Foreign {
         let mut step = Step::begin(&mut state, now, env);
         step.change(ChangeKind::Created(Box::new(created)));
         step.change(ChangeKind::Imported(Box::new(self.imported)));
+        due_times::buffer(&mut step, &self.handover.buffered);
+        // No deadline follows from a buffer, and the action that it waited for may have ended.
+        advance::process_buffer(&mut step);
         step.finish(0);
         let record = step.done(Reply::Done).record.unwrap_or_default();
         (state, record)
