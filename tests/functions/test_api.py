@@ -40,7 +40,7 @@ def test_runs_are_listed_canceled_and_run_again(call):
     assert list(call("ListCancellations").cancellations) == [cancellation]
     call("DeleteCancellation", id=cancellation.id)
     again = call("RerunFunction", function_run_id=first).function_run_id
-    assert eventually(lambda: call("DescribeFunctionRun", function_run_id=again), despite=(grpc.RpcError,)).run.event_ids == [ids[0]]
+    assert call("DescribeFunctionRun", function_run_id=again).run.event_ids == [ids[0]]
     call("DeleteApp", name="a")
     assert not call("ListFunctions").functions and not call("ListCancellations").cancellations
 

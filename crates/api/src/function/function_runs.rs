@@ -1,21 +1,31 @@
 //! DescribeFunctionRun, CancelFunctionRun and SignalFunctionRun.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use base::backoff::Backoff;
 use engine::Namespace;
 use engine::events::event_bus::Request;
+use engine::events::event_bus::read::is_starting;
 use engine::events::function_run::answer::RESULT_MAX;
 use engine::events::function_run::endpoint::SCHEMES;
 use engine::events::function_run::{Input, State};
 use engine::events::functions::id_bits;
 use engine::events::functions::json::well_formed;
-use engine::execution::Kind;
+use engine::execution::{Execution, Kind};
+use engine::values::rejection::Rejection;
 use proto::steadfast::api::v1 as own;
+use rpc::error::CallError;
 use store::{Column, Filter};
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{ask_bus, call};
 use crate::{Call, Frontend, WireError, validate};
+
+/// How long a call waits for a run whose start is on its way.
+const START_TIMEOUT: Duration = Duration::from_secs(3);
+const START_BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(200));
 
 /// The run id to ask a shard for: none, because an id has only one run. That of a durable endpoint does not follow from its id.
 pub(super) fn run_id(id: &str) -> Result<Option<Uuid>, WireError> {
@@ -37,14 +47,40 @@ pub(super) async fn read<T: Send + 'static>(
     id: &str,
     extract: fn(&State) -> T,
 ) -> Result<T, WireError> {
-    let seen = frontend.node.shards.read_execution(
-        namespace,
-        Kind::FunctionRun,
-        id,
-        run_id(id)?,
-        move |state| state.function_run().map(extract),
-    );
-    seen.await?.ok_or_else(|| WireError::internal("the execution is of another kind"))
+    let run_id = run_id(id)?;
+    let extract = move |state: &Execution| state.function_run().map(extract);
+    let shards = &frontend.node.shards;
+    let read = || shards.read_execution(namespace, Kind::FunctionRun, id, run_id, extract);
+    let seen = once_started(frontend, namespace, id, read).await?;
+    seen.ok_or_else(|| WireError::internal("the execution is of another kind"))
+}
+
+/// Makes a call to a run. An event or a replay names its run before the message that starts it has arrived, so a missing run may
+/// only be on its way. The call then waits for it.
+async fn once_started<T, F: Future<Output = Result<T, CallError>>>(
+    frontend: &Frontend,
+    namespace: &Arc<Namespace>,
+    id: &str,
+    call: impl Fn() -> F,
+) -> Result<T, CallError> {
+    let until = Instant::now() + START_TIMEOUT;
+    let mut backoff = START_BACKOFF;
+    loop {
+        match call().await {
+            Err(CallError::Rejected(Rejection::NotFound(_))) => {}
+            answer => return answer,
+        }
+        if !frontend.node.shards.read_bus(namespace, |found| is_starting(id, found)).await? {
+            // The start may have been answered since the call.
+            return call().await;
+        }
+        if Instant::now() >= until {
+            return Err(CallError::Unavailable(
+                "the run has not started yet; try again".to_owned(),
+            ));
+        }
+        backoff.sleep().await;
+    }
 }
 
 pub(crate) async fn describe(
@@ -74,7 +110,10 @@ pub(crate) async fn cancel(
     let own::CancelFunctionRunRequest { function_run_id: id, reason, .. } = request;
     validate::length(&reason, &frontend.limits, "The reason is too long.")?;
     let reason = if reason.is_empty() { format!("by {}", metadata.principal.name) } else { reason };
-    frontend.node.shards.step(&namespace, &*id, run_id(&id)?, Input::Cancel(reason)).await?;
+    let run_id = run_id(&id)?;
+    let cancel =
+        || frontend.node.shards.step(&namespace, &*id, run_id, Input::Cancel(reason.clone()));
+    once_started(&frontend, &namespace, &id, cancel).await?;
     frontend.node.functions.drain.note_inline(namespace.id, &id, false);
     Ok(own::CancelFunctionRunResponse {})
 }

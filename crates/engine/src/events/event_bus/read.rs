@@ -14,9 +14,10 @@ use super::keys::Table;
 use crate::events::functions::event::INTERNAL;
 use crate::events::functions::{Catalog, Event};
 use crate::owned_rows::key::just;
+use crate::owned_rows::outbox::Outbox;
 use crate::owned_rows::{FoundRows, RowQuery};
 use crate::values::formats::event_bus::{
-    Cancellation, EventId, Gate, Head, QuarantinedRow, Reservation,
+    Cancellation, EventId, Gate, Head, QuarantinedRow, Reservation, Run,
 };
 pub use crate::values::formats::event_bus::{Lineage, Pause};
 use crate::values::formats::permits::Holder;
@@ -91,6 +92,16 @@ impl<'f> Found<'f> {
 
 pub(super) fn damaged(key: &[u8]) -> Rejection {
     Rejection::Internal(format!("a row of the database is damaged: {}", keys::content(key)))
+}
+
+/// Whether the bus has given out this run id, and has no answer yet to the message that starts the run.
+///
+/// # Errors
+/// The next query.
+pub fn is_starting(run_id: &str, found: &mut Found<'_>) -> Read<bool> {
+    let Some(run) = found.get::<Run>(&Table::Runs.row(run_id))? else { return Ok(false) };
+    let messages = found.query(RowQuery::of(vec![just(&Outbox::key(run.start_message))], 1))?;
+    Ok(messages.iter().any(|rows| !rows.is_empty()))
 }
 
 /// A row that cannot be decoded.
