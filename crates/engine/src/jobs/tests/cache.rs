@@ -116,6 +116,31 @@ impl Work {
     }
 }
 
+/// Makes a call. If it is refused because of its job, a read must agree with the reason.
+fn call_and_check(world: &mut World, text: &str) -> Value {
+    let outcome = world.call(text);
+    let (queue, rest) = text.split_once(' ').unwrap();
+    let arguments: Value = serde_json::from_str(rest.split_once(' ').unwrap().1).unwrap();
+    let Some(code) = outcome["code"].as_str().filter(|_| !rest.contains("Scheduler")) else {
+        return outcome;
+    };
+    let get = json!({"ids": [arguments["id"].as_str().unwrap_or("none")]});
+    let job = world.call(&format!("{queue} get {get}"))["jobs"][0].clone();
+    let is_locked = job["lockedUntil"].as_i64().is_some_and(|until| until > world.now_ms());
+    let is_true = match code {
+        "job-not-found" => job.is_null(),
+        "lock-lost" => !job.is_null() && !is_locked,
+        // All workers have the same token.
+        "lock-mismatch" => false,
+        "pending-children" => job["children"]["pending"].as_u64() > Some(0),
+        "failed-children" => job["children"]["failed"].as_u64() > Some(0),
+        "wrong-state" if rest.starts_with("retry ") => job["state"] != "failed",
+        _ => true,
+    };
+    assert!(is_true, "{text} has got {outcome}, but the job is {job}");
+    outcome
+}
+
 fn run(seed: u64) {
     let mut work = Work { random: Random(seed), taken: Vec::new() };
     let (mut calm, mut rough) = (World::new(), World::new());
@@ -129,7 +154,7 @@ fn run(seed: u64) {
         texts.retain(|text| {
             !crashes || !text.contains("recoverStalled") && (is_alone || !text.contains("take"))
         });
-        let expected = Vec::from_iter(texts.iter().map(|text| calm.call(text)));
+        let expected = Vec::from_iter(texts.iter().map(|text| call_and_check(&mut calm, text)));
         let numbered = |(number, text): (u64, &String)| Operation { number, ..operation(text) };
         let operations = (confirmed + 1..).zip(&texts).map(numbered).collect();
         let mut batch =

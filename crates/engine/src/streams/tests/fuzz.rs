@@ -17,6 +17,8 @@ fn play(random: &mut Random) {
     let mut world = World::with(of_workflow());
     // The latest epoch of each producer, its next sequence number, and the attempt that readers get.
     let mut producers = BTreeMap::<&str, (u64, u64, u64)>::new();
+    // The appends with which the writers of earlier attempts would go on.
+    let mut replaced = Vec::new();
     let (mut accepted, mut got, mut offset) = (Vec::new(), Vec::new(), String::new());
     for step in 0..60 {
         match random.below(12) {
@@ -45,9 +47,22 @@ fn play(random: &mut Random) {
                 let fits = (asked == (attempt, next) || asked.1 == 0)
                     && !world.view().unwrap().is_closed();
                 let answer = world.append(by((id, asked.0, asked.1), &words.join(" ")));
-                assert_eq!(answer == "ok", fits, "{answer} for {asked:?} after {known:?}");
+                let is_true = match answer.as_str() {
+                    "ok" => fits,
+                    _ if fits => false,
+                    "Closed" => world.view().unwrap().is_closed(),
+                    "Fenced" => {
+                        known.is_some() && asked.0 < attempt || replaced.contains(&(id, asked))
+                    }
+                    "SequenceGap" | "Invalid" => {
+                        asked.1 > if asked.0 == attempt { next } else { 0 }
+                    }
+                    _ => false,
+                };
+                assert!(is_true, "{answer} for {asked:?} after {known:?}");
                 if fits {
                     if asked.1 == 0 {
+                        replaced.push((id, (attempt, next)));
                         shown = asked.0.max(shown + 1);
                         accepted.extend(known.map(|_| format!("!{id}{shown}")));
                     }

@@ -1,6 +1,8 @@
 //! What may happen next in a random world, drawn as a line of a story.
 
+use super::reasons::Retry;
 use super::script::Script;
+use super::world::Run;
 use crate::tests::random::Random;
 
 const IDS: [&str; 4] = ["w", "x", "y", "z"];
@@ -46,6 +48,9 @@ impl Random {
             let actions = ["run", "run request=r2", "pause", "resume", "grace period=5s"];
             return format!("cron {} wf={label}", self.pick(&actions));
         }
+        if let Some(line) = self.race(script, run, &label) {
+            return line;
+        }
         match self.below(100) {
             0..=1 => self.signal_with_start(),
             2..=7 => self.signal(&label),
@@ -74,6 +79,31 @@ impl Random {
             _ if !script.world.deployments.is_empty() => self.deployment(),
             _ => format!("describe wf={label}"),
         }
+    }
+
+    /// Steers towards a close that meets a message. That takes five certain lines in a row, which chance alone seldom draws.
+    fn race(&mut self, script: &Script, run: usize, label: &str) -> Option<String> {
+        let Run { state, retry, .. } = &script.world.runs[run];
+        if !state.is_open() || !self.percent(35) {
+            return None;
+        }
+        let is_started = state.started_workflow_task().is_some();
+        let is_canceled = state.core.start.watcher.is_some() && state.core.cancel_requested;
+        let closes = |close: String| format!("worker completes wf={label} commands=({close})");
+        Some(match retry {
+            Retry::Due => format!("worker polls wf={label}"),
+            Retry::Started(_) if !script.world.deliveries.is_empty() => "deliver all".to_owned(),
+            Retry::Started(_) => {
+                let signal = format!("SignalExternal id={}", state.workflow_id);
+                format!("worker completes wf={} commands=({signal})", self.pick(&IDS))
+            }
+            Retry::None if is_canceled || is_started && !state.buffered.is_empty() => {
+                closes(self.close())
+            }
+            Retry::None if is_started => self.signal(label),
+            Retry::None if state.core.start.watcher.is_some() => format!("stop-action wf={label}"),
+            Retry::None => return None,
+        })
     }
 
     fn start(&mut self) -> String {

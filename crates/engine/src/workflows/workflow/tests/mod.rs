@@ -18,6 +18,7 @@ mod nexus;
 mod older_journals;
 mod operator;
 mod permits;
+mod reasons;
 mod requests;
 mod scheduled;
 mod script;

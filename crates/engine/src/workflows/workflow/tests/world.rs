@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use super::audit::Audit;
 use super::check;
+use super::reasons::{self, CanceledChains, Excuses, Retry};
 use crate::machine::{
     ActivityTaskOffer, AddressedMessage, Effect, ExecutionState as _, Message, MessageAnswer,
     Observation, Reply, UpdateNews, WorkflowTask, WorkflowTaskOffer,
@@ -52,6 +53,7 @@ pub(super) struct World {
     /// Messages and answers on their way between runs.
     pub(super) deliveries: VecDeque<Delivery>,
     pub(super) jobs: super::jobs::Jobs,
+    canceled_chains: CanceledChains,
     /// What has happened and was not shown yet.
     pub(super) happened: Vec<Happened>,
 }
@@ -84,6 +86,7 @@ pub(super) struct Run {
     observed_closes: Vec<WorkflowExecutionStatus>,
     /// Its retention has passed when the world had this many runs. It cannot be found any more.
     pub(super) gone_at: Option<usize>,
+    pub(super) retry: Retry,
 }
 
 /// A message or an answer on its way between runs.
@@ -133,6 +136,7 @@ impl World {
             runs: Vec::new(),
             deliveries: VecDeque::new(),
             jobs: BTreeMap::new(),
+            canceled_chains: CanceledChains::default(),
             happened: Vec::new(),
         }
     }
@@ -196,8 +200,12 @@ impl World {
         let claimed = self.runs[run].claimed_offer(&input, &self.routing);
         self.runs[run].claimed_offers.extend(claimed);
         super::stub::steps_alike(&before, &input, &now, env)?;
+        let excuses = Excuses::of(&self.runs[run], &input, &self.limits);
+        self.canceled_chains.note_request(&before, &input);
         let outcome = workflow::handle(&mut self.runs[run].state, input, &mut now, env);
         self.task_id = now.task_id;
+        let answer = outcome.as_ref().and_then(|transition| transition.reply.as_ref());
+        excuses.check(answer, &self.runs[run].state)?;
         match outcome {
             Ok(transition) => {
                 let row = check::listed(&self.runs[run].state, &self.namespace);
@@ -281,6 +289,10 @@ impl World {
         if let Some(record) = &transition.record {
             self.runs[run].append(record)?;
         }
+        let Run { state, retry, .. } = &mut self.runs[run];
+        *retry = retry.after(state, transition.reply.as_ref());
+        reasons::check_updates(state, transition.reply.as_ref(), &transition.updates)?;
+        self.canceled_chains.note_end(state, &transition.effects);
         let updates = transition.updates;
         self.carry_out(run, transition.record, transition.effects, updates);
         if let Some(new_run) = transition.successor {
@@ -307,6 +319,7 @@ impl World {
         run.audit.copying = false;
         run.append(&new_run.record)?;
         check::spaced(&self.runs, &run, &self.limits)?;
+        self.canceled_chains.check(&run)?;
         self.runs.push(run);
         let index = self.runs.len() - 1;
         self.carry_out(index, Some(new_run.record), new_run.effects, Vec::new());
@@ -522,6 +535,7 @@ impl World {
         for index in 0..self.runs.len() {
             let run = &mut self.runs[index];
             run.state = run.load()?;
+            run.retry = Retry::None;
             run.workflow_offer = None;
             run.activity_offers.clear();
             run.claimed_offers.clear();
@@ -570,6 +584,7 @@ impl Run {
             observed_starts: 0,
             observed_closes: Vec::new(),
             gone_at: None,
+            retry: Retry::None,
         }
     }
 
