@@ -104,6 +104,8 @@ mod nightly {
             "Nexus operations ended",
             "standalone activities ended",
             "namespaces",
+            "entities",
+            "pauses of workflows",
             "jobs that have stalled",
             "deduplicated jobs",
             "flows across tags",
@@ -189,6 +191,7 @@ mod nightly {
             "pauses of schedules",
             "skipped due times",
             "canceled runs of schedules",
+            "canceled actions that have continued as new",
             "schedules that end as failing",
         ];
         assert_seeds_reach(SEEDS, &["--schedules"], &wanted);

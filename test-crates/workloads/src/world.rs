@@ -155,6 +155,16 @@ impl Caller {
         }
     }
 
+    /// As [`Self::must`], for a call that the server does not recognise when it comes again. Only a repeat may be refused with `code`.
+    pub async fn once<R: Request>(&self, about: &str, request: &R, code: Code) -> Option<()> {
+        match self.call_until_answered(about, request).await {
+            (Err(status), is_repeat) if !is_repeat || status.code() != code => {
+                self.refused::<R, _>(about, &status)
+            }
+            _ => Some(()),
+        }
+    }
+
     /// All events of a run that exists.
     pub async fn history(
         &self,
@@ -249,6 +259,12 @@ impl Backoff<'_> {
 /// Whether a client makes a call again after this error.
 pub fn is_retryable(status: &Status) -> bool {
     !client::is_answer(status) || matches!(status.code(), Code::ResourceExhausted | Code::Aborted)
+}
+
+/// Whether the server refuses a query or an update because several workflow tasks in a row have failed or timed out.
+pub fn is_failing_task(status: &Status) -> bool {
+    status.code() == Code::FailedPrecondition
+        && status.message().ends_with("Workflow Task in failed state.")
 }
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

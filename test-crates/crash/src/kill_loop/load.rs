@@ -28,10 +28,11 @@ const HUBS: u64 = 2;
 /// How many scenarios of each subject are under way at a time.
 const SCENARIOS: usize = 3;
 /// Each has a client.
-const FEATURES: [Feature; 7] = [
+const FEATURES: [Feature; 8] = [
     Feature::Updates { count: 6 },
     Feature::Updates { count: 6 },
     Feature::Resets,
+    Feature::Entities,
     Feature::Batches { targets: 12 },
     Feature::Nexus,
     Feature::StandaloneActivities,

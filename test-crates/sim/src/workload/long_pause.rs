@@ -3,9 +3,8 @@
 
 use proto::steadfast::api::v1 as api;
 use serde_json::json;
-use tonic::Code;
 
-use super::sdk::{Sdk, unexpected};
+use super::sdk::Sdk;
 use crate::app_port::{APP_URL, WITHDRAWN};
 use crate::database::RETENTION;
 use crate::scheduler::sleep;
@@ -20,7 +19,7 @@ pub(super) async fn play(sdk: &Sdk) -> Option<()> {
         function_id: id(),
         ..Default::default()
     };
-    once_known(sdk, &pause).await?;
+    sdk.must(WITHDRAWN, &pause).await?;
     let events = api::SendEventsRequest {
         namespace: namespace(),
         json: json!([{ "name": "request" }, { "name": "withdrawal" }]).to_string(),
@@ -29,7 +28,7 @@ pub(super) async fn play(sdk: &Sdk) -> Option<()> {
     };
     sdk.must(WITHDRAWN, &events).await?;
     sleep(2 * RETENTION).await;
-    once_known(sdk, &api::ResumeFunctionRequest { namespace: namespace(), function_id: id() })
+    sdk.must(WITHDRAWN, &api::ResumeFunctionRequest { namespace: namespace(), function_id: id() })
         .await?;
     // A run that nothing cancels needs time for its first call.
     sleep(1_000).await;
@@ -50,16 +49,5 @@ fn app() -> api::App {
         url,
         functions_json: functions.to_string(),
         ..Default::default()
-    }
-}
-
-/// Repeats a call while its node has not heard of the function.
-async fn once_known<R: proto::Request>(sdk: &Sdk, request: &R) -> Option<R::Response> {
-    let mut backoff = sdk.backoff();
-    loop {
-        match sdk.call(WITHDRAWN, request).await {
-            Err(status) if status.code() == Code::NotFound => backoff.wait().await,
-            answer => return answer.inspect_err(|status| unexpected::<R>(WITHDRAWN, status)).ok(),
-        }
     }
 }

@@ -86,6 +86,7 @@ impl Workload {
         // Long pauses let the nodes become idle.
         let pause_max = if is_busy { chance::one_of(&[150, 250, 400]) } else { 2_500 };
         let mut clients = JoinSet::new();
+        clients.spawn(Arc::clone(&self).play_entity(until));
         while scheduler::now() < until {
             let mark = format!("m{}", clients.len());
             clients.spawn(Arc::clone(&self).request(mark, feature, shared_ids));
@@ -117,6 +118,15 @@ impl Workload {
             }
         }
         self.unfinished.lock().remove(&mark);
+    }
+
+    /// Each seed has one, at any time before `until`.
+    async fn play_entity(self: Arc<Self>, until: Millis) {
+        const MARK: &str = "entity";
+        self.unfinished.lock().insert(MARK.to_owned());
+        sleep(chance::within(0..until.saturating_sub(scheduler::now()).max(1))).await;
+        self.workflows.play_feature(Feature::Entities, "0").await;
+        self.unfinished.lock().remove(MARK);
     }
 
     /// The marks of the requests that [`Self::run`] waits for.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{parts, payload};
+use proto::Request as _;
 use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::enums::v1::{
     UpdateWorkflowExecutionLifecycleStage, WorkflowExecutionStatus,
@@ -15,7 +16,7 @@ use proto::temporal::api::workflowservice::v1::*;
 use tonic::{Code, Status};
 use workloads::check::linearizable::{self, Answer, Call, Request};
 use workloads::workflows::{Histories, Plan, Step, start};
-use workloads::world::is_retryable;
+use workloads::world::{is_failing_task, is_retryable};
 
 use super::sdk::{Sdk, unexpected};
 use crate::shared::Shared;
@@ -181,8 +182,11 @@ fn refusal<R: proto::Request>(about: &str, status: &Status) -> Answer {
     match (status.code(), client::detail::<WorkflowExecutionAlreadyStartedFailure>(status)) {
         (_, Some(failure)) => Answer::AlreadyStarted { run_id: failure.run_id },
         (Code::NotFound, _) => Answer::NotFound,
-        // The workflow cannot take a query or an update now, because its task has failed or timed out.
-        (Code::FailedPrecondition, _) => Answer::Unknown,
+        _ if is_failing_task(status) => Answer::Unknown,
+        // No worker has had the run, or none polls.
+        (Code::FailedPrecondition, _) if R::METHOD == QueryWorkflowRequest::METHOD => {
+            Answer::Unknown
+        }
         _ => {
             unexpected::<R>(about, status);
             Answer::Unknown

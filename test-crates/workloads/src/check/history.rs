@@ -191,6 +191,10 @@ impl Reader {
             // These events do not name the started event.
             _ if matches!(begun_by, T::TimerStarted | T::NexusOperationScheduled) => Ok(()),
             Stage::Started(at) if started != Some(at) => Err(OrderError::WrongStart),
+            // The state machines of many SDKs have no such transition.
+            Stage::Open if event.event_type() == T::WorkflowTaskFailed => {
+                Err(OrderError::WrongStart)
+            }
             Stage::Open if !is_start && started.unwrap_or(0) != 0 => Err(OrderError::WrongStart),
             _ => Ok(()),
         }

@@ -316,7 +316,7 @@ impl<'a> Client<'a> {
         let request = self.context.signal(&self.plan.id, NUMBER, Some(payload::of_json(&number)));
         self.sent(&request.request_id, false);
         let answer = self.context.call(&self.plan.id, &request).await;
-        self.signaled(&request.request_id, answer.map(drop));
+        self.signaled(&request.request_id, answer.map(drop)).await;
     }
 
     /// Sends one signal, and ignores whether it succeeds.
@@ -325,7 +325,7 @@ impl<'a> Client<'a> {
         self.sent(&request.request_id, false);
         let request_id = request.request_id.clone();
         let answer = self.context.attempt(&self.plan.id, &request).await;
-        self.signaled(&request_id, answer.map(drop));
+        self.signaled(&request_id, answer.map(drop)).await;
     }
 
     async fn terminate(&self) {
@@ -345,8 +345,12 @@ impl<'a> Client<'a> {
             Err(status) if status.code() != Code::NotFound => {
                 self.problem(&format!("termination: {status}"));
             }
-            Err(_) if !repeated => self.expect_end(ExpectedEnd::Planned),
-            Err(_) => {}
+            Err(_) => {
+                self.check_ended("a termination").await;
+                if !repeated {
+                    self.expect_end(ExpectedEnd::Planned);
+                }
+            }
         }
     }
 
@@ -368,16 +372,25 @@ impl<'a> Client<'a> {
         }
     }
 
-    fn signaled(&self, request_id: &str, answer: Result<(), Status>) {
+    async fn signaled(&self, request_id: &str, answer: Result<(), Status>) {
         match answer {
             Ok(()) => {
                 self.context.count("signals");
                 self.sent(request_id, true);
             }
-            // A repeated or stray signal may come too late: after the close,
-            // or while the workflow tries to close and the server refuses signals.
-            Err(status) if is_retryable(&status) || status.code() == Code::NotFound => {}
+            Err(status) if is_retryable(&status) => {}
+            Err(status) if status.code() == Code::NotFound => self.check_ended("a signal").await,
             Err(status) => self.problem(&format!("signal: {status}")),
+        }
+    }
+
+    /// Called after "not found". No workflow with a plan starts twice, so it must not be open now.
+    async fn check_ended(&self, refused: &str) {
+        let id = &self.plan.id;
+        let described = self.context.call(id, &self.context.describe(id, "")).await;
+        let info = described.ok().and_then(|it| it.workflow_execution_info);
+        if info.is_some_and(|info| info.close_time.is_none()) {
+            self.problem(&format!("it is open, but {refused} has not found it"));
         }
     }
 

@@ -26,6 +26,8 @@ pub(super) struct Decision {
     pub(super) messages: Vec<Message>,
     /// For each query.
     pub(super) answer: Option<Payloads>,
+    /// How long the worker takes, if that is not left to chance.
+    pub(super) time: Option<Millis>,
     /// The errors in what the server sent.
     pub(super) problems: Vec<String>,
 }

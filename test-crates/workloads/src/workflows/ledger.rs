@@ -7,6 +7,7 @@ use prost::Message;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::EventType;
 use proto::temporal::api::history::v1::HistoryEvent;
+use serde::{Deserialize, Serialize};
 
 use super::plan::Plan;
 
@@ -28,6 +29,8 @@ pub(super) struct Ledger {
     pub(super) resets: BTreeMap<String, Vec<String>>,
     /// The workflow ids of the targets of batch operations. Each must have got each signal once.
     pub(super) batched: Vec<String>,
+    /// By workflow id.
+    pub(super) entities: BTreeMap<String, Entity>,
     /// Whether the Nexus endpoint exists.
     pub(super) has_endpoint: bool,
     /// Standalone activities by id: the run id, and how each will end.
@@ -242,4 +245,29 @@ mod tests {
             [1]
         );
     }
+}
+
+/// What the server has acknowledged for one entity.
+#[derive(Debug)]
+pub(super) struct Entity {
+    pub(super) ending: Ending,
+    pub(super) signals: Vec<String>,
+    pub(super) updates: Vec<String>,
+    /// The last run that a reset has opened.
+    pub(super) reset_to: Option<String>,
+}
+
+/// How the runs of an entity end or stall.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Ending {
+    ContinueAsNew,
+    Retry,
+    Cron,
+    Reset,
+    Pause,
+}
+
+impl Ending {
+    pub(super) const ALL: [Self; 5] =
+        [Self::ContinueAsNew, Self::Retry, Self::Cron, Self::Reset, Self::Pause];
 }

@@ -2,7 +2,7 @@
 //!
 //! - [`plan`], [`progress`], [`decide`]: what the workflows do, without I/O.
 //! - [`clients`], [`workflow_worker`], [`activity_worker`]: the clients and workers. [`context`]: what they share.
-//! - [`features`]: updates, resets, batch operations, Nexus and standalone activities.
+//! - [`features`]: updates, resets, batch operations, Nexus, standalone activities and entities.
 //! - [`ledger`]: records what the server has acknowledged. [`verify`]: compares this with the data at the end.
 
 mod activity_worker;

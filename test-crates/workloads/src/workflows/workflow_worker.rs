@@ -89,7 +89,7 @@ impl Worker {
         if task.query.is_some() {
             self.answer_query(id, task, decision).await;
         } else if !is_lost {
-            context.sleep(context.one_of(&[1, 5, 50])).await;
+            context.sleep(decision.time.unwrap_or_else(|| context.one_of(&[1, 5, 50]))).await;
             return self.complete(run, task, events, decision).await;
         } else if may_fail && context.percent(50) {
             self.fail(id, task).await;

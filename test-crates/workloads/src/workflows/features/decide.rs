@@ -12,6 +12,7 @@ use proto::temporal::api::protocol::v1::Message;
 use proto::temporal::api::update::v1::{Outcome, outcome};
 
 use super::END;
+use super::entity_types::{self, ENTITY, SENDER};
 use crate::api;
 use crate::workflows::decide::Decision;
 
@@ -40,6 +41,8 @@ pub(in crate::workflows) fn decide(
         SLEEPER => commands(Vec::from_iter(is_ended(events).then(|| api::complete(None)))),
         CALLER => commands(call(events)),
         TALLY => tally(events, messages),
+        ENTITY => entity_types::entity(input(events), events, messages),
+        SENDER => commands(entity_types::sender(input(events).as_ref(), events)),
         _ => return None,
     })
 }

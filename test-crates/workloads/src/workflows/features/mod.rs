@@ -1,10 +1,12 @@
 //! Features around workflows. Each has its own client, records what the server has acknowledged, and checks this at the end.
 //!
-//! - [`updates`], [`resets`], [`batches`], [`nexus`], [`standalone`]: the features.
-//! - [`mod@decide`]: what their workflow types do.
+//! - [`updates`], [`resets`], [`batches`], [`nexus`], [`standalone`], [`entities`]: the features.
+//! - [`mod@decide`], [`entity_types`]: what their workflow types do.
 
 mod batches;
 mod decide;
+mod entities;
+mod entity_types;
 mod nexus;
 mod resets;
 mod standalone;
@@ -15,7 +17,6 @@ use proto::temporal::api::common::v1::{Payloads, WorkflowType};
 use proto::temporal::api::enums::v1::WorkflowIdReusePolicy;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
-use tonic::Code;
 
 pub use self::decide::ECHO;
 pub(super) use self::decide::decide;
@@ -34,6 +35,7 @@ pub enum Feature {
     Batches { targets: usize },
     Nexus,
     StandaloneActivities,
+    Entities,
 }
 
 impl Feature {
@@ -44,6 +46,7 @@ impl Feature {
             Self::Batches { targets } => batches::play(context, mark, targets).await,
             Self::Nexus => nexus::play(context, mark).await,
             Self::StandaloneActivities => standalone::play(context, mark).await,
+            Self::Entities => entities::play(context, mark).await,
         }
     }
 
@@ -51,7 +54,7 @@ impl Feature {
         match self {
             Self::Nexus => nexus::run_handler(context).await,
             Self::StandaloneActivities => standalone::run_worker(context).await,
-            Self::Updates { .. } | Self::Resets | Self::Batches { .. } => {}
+            Self::Updates { .. } | Self::Resets | Self::Batches { .. } | Self::Entities => {}
         }
     }
 }
@@ -62,6 +65,7 @@ pub(super) async fn verify(context: &Context, histories: &Histories) -> Option<(
     resets::verify(context, histories);
     batches::verify(context, histories);
     nexus::verify(context, histories);
+    entities::verify(context, histories);
     standalone::verify(context).await
 }
 
@@ -96,13 +100,9 @@ async fn start_workflow(context: &Context, kind: &str, id: &str) -> Option<Strin
     Some(context.must(id, &request).await?.run_id)
 }
 
+/// A run recognises a repeated signal also after its end.
 async fn send(context: &Context, id: &str, name: &str) {
-    match context.call_until_answered(id, &context.signal(id, name, None)).await {
-        (Ok(_), _) => {}
-        // The server accepted an earlier try, and the workflow has ended.
-        (Err(status), true) if status.code() == Code::NotFound => {}
-        (Err(status), _) => context.problem(format!("{id}: signal: {status}")),
-    }
+    context.must(id, &context.signal(id, name, None)).await;
 }
 
 /// Waits until the current run of a workflow has closed, and returns its close event.

@@ -25,6 +25,7 @@ pub(super) async fn play(context: &Context, mark: &str) -> Option<()> {
         send(context, &id, KEPT).await;
         let at = first_completion(context, &id).await?;
         run_id = reset(context, &id, &run_id, at).await?;
+        context.ledger().resets.entry(id.clone()).or_default().push(run_id.clone());
     }
     send(context, &id, END).await;
     let end = ended(context, &id).await?.event_type();
@@ -37,7 +38,7 @@ pub(super) async fn play(context: &Context, mark: &str) -> Option<()> {
 }
 
 /// Waits until the current run has a completed workflow task, and returns the event of the first one.
-async fn first_completion(context: &Context, id: &str) -> Option<i64> {
+pub(super) async fn first_completion(context: &Context, id: &str) -> Option<i64> {
     let mut backoff = context.backoff();
     loop {
         let events = context.history(&context.namespace, id, "").await?;
@@ -51,7 +52,7 @@ async fn first_completion(context: &Context, id: &str) -> Option<i64> {
 }
 
 /// The request names its run. Otherwise a try that arrives after the next reset would be a new request.
-async fn reset(context: &Context, id: &str, run_id: &str, at: i64) -> Option<String> {
+pub(super) async fn reset(context: &Context, id: &str, run_id: &str, at: i64) -> Option<String> {
     let request = ResetWorkflowExecutionRequest {
         namespace: context.namespace.clone(),
         workflow_execution: api::execution(id, run_id),
@@ -62,7 +63,6 @@ async fn reset(context: &Context, id: &str, run_id: &str, at: i64) -> Option<Str
     };
     let opened = context.must(id, &request).await?.run_id;
     context.count("resets");
-    context.ledger().resets.entry(id.to_owned()).or_default().push(opened.clone());
     Some(opened)
 }
 

@@ -10,13 +10,13 @@ use proto::temporal::api::update::v1::{Input, Meta, Request, UpdateRef, WaitPoli
 use proto::temporal::api::workflowservice::v1::{
     PollWorkflowExecutionUpdateRequest, UpdateWorkflowExecutionRequest,
 };
-use tonic::Code;
 
 use super::decide::{TALLY, result_of};
 use super::{END, ended, runs_of, send, start_workflow};
 use crate::api;
 use crate::workflows::Histories;
 use crate::workflows::context::Context;
+use crate::world::is_failing_task;
 
 const PREFIX: &str = "tally-";
 
@@ -35,9 +35,13 @@ pub(super) async fn play(context: &Context, mark: &str, count: u64) -> Option<()
     ended(context, &id).await.map(drop)
 }
 
-/// Sends an update until it has reached `stage`, then waits for its outcome.
-async fn update(context: &Context, id: &str, update_id: &str, stage: Stage) {
-    let request = UpdateWorkflowExecutionRequest {
+pub(super) fn request(
+    context: &Context,
+    id: &str,
+    update_id: &str,
+    stage: Stage,
+) -> UpdateWorkflowExecutionRequest {
+    UpdateWorkflowExecutionRequest {
         namespace: context.namespace.clone(),
         workflow_execution: api::execution(id, ""),
         wait_policy: wait(stage),
@@ -47,7 +51,12 @@ async fn update(context: &Context, id: &str, update_id: &str, stage: Stage) {
             ..Default::default()
         }),
         ..Default::default()
-    };
+    }
+}
+
+/// Sends an update until it has reached `stage`, then waits for its outcome.
+async fn update(context: &Context, id: &str, update_id: &str, stage: Stage) {
+    let request = request(context, id, update_id, stage);
     let mut backoff = context.backoff();
     loop {
         let answer = context.call(id, &request).await;
@@ -58,8 +67,7 @@ async fn update(context: &Context, id: &str, update_id: &str, stage: Stage) {
                 break;
             }
             Ok(_) => {}
-            // The workflow task with this update has failed or timed out.
-            Err(status) if status.code() == Code::FailedPrecondition => backoff.wait().await,
+            Err(status) if is_failing_task(&status) && !context.is_gentle() => backoff.wait().await,
             Err(status) => return context.problem(format!("{id} {update_id}: {status}")),
         }
     }
