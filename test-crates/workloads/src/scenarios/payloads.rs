@@ -97,8 +97,7 @@ impl LargePayloads {
             namespace: NAMESPACE.to_owned(),
             ..api::signal(id, name, input)
         };
-        // A repeat of the last signal may find the workflow completed.
-        self.caller.may(id, &request, Code::NotFound).await.map(drop)
+        self.caller.must(id, &request).await.map(drop)
     }
 
     /// Resets a run to any of its workflow tasks, if it has had one. Returns the run that is open then.

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::events;
 use super::plan::{CONCURRENCY, PLAIN, Plan, REPLY, SAME_MARK, Step, function_id};
 use crate::scenarios::NAMESPACE;
-use crate::world::{Caller, Millis, lock};
+use crate::world::{Caller, Millis, is_retryable, lock};
 
 /// The step id of a call that asks what the function does next.
 const DISCOVERY: &str = "step";
@@ -42,6 +42,8 @@ pub(super) struct StepRecord {
     failures: usize,
     /// The result that the server has shown or acknowledged.
     pub(super) result: Option<Value>,
+    /// The results whose checkpoints the server has refused, because their calls were over.
+    pub(super) refused: Vec<Value>,
     /// When the app first asked the server for it.
     asked: Option<Millis>,
 }
@@ -223,8 +225,14 @@ impl App {
             steps_json: json!([operation]).to_string(),
             ..Default::default()
         };
-        let Ok(response) = self.caller.attempt(&call.event.data.mark, &request).await else {
-            return false;
+        let response = match self.caller.attempt(&call.event.data.mark, &request).await {
+            Ok(response) => response,
+            Err(status) if is_retryable(&status) => return false,
+            Err(_) => {
+                let result = json!({ "data": operation["data"] });
+                self.with_record(call, id, |record| record.refused.push(result));
+                return false;
+            }
         };
         self.caller.count("checkpoints");
         self.learn(call, id, &json!({ "data": operation["data"] }));

@@ -141,11 +141,7 @@ impl Functions {
             namespace: NAMESPACE.to_owned(),
             function_run_id: events::await_outcome(caller, mark, &event_id).await?.run_id,
         };
-        let mut backoff = caller.backoff();
-        // The event names its run before that exists.
-        while !caller.may(mark, &request, Code::NotFound).await? {
-            backoff.wait().await;
-        }
+        caller.must(mark, &request).await?;
         Some((event_id, request.function_run_id))
     }
 
@@ -191,18 +187,9 @@ impl Functions {
         self.expect(&plans, &ids, &[CANCELED]).await
     }
 
+    /// The run waits for ever, so only an earlier try can have ended it.
     async fn cancel(&self, mark: &str, request: &api::CancelFunctionRunRequest) -> Option<()> {
-        let mut backoff = self.caller.backoff();
-        while let Err(status) = self.caller.call(mark, request).await {
-            match status.code() {
-                // The event names its run before that exists.
-                Code::NotFound => backoff.wait().await,
-                // An earlier attempt has ended the run.
-                Code::FailedPrecondition => break,
-                _ => return self.caller.fail(mark, status),
-            }
-        }
-        Some(())
+        self.caller.once(mark, request, Code::FailedPrecondition).await
     }
 
     async fn throttled(&self, mark: &str) -> Option<()> {

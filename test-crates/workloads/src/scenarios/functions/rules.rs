@@ -71,7 +71,7 @@ impl Rules {
             ..Default::default()
         };
         self.caller.count("workflows that rules have started");
-        self.caller.may(id, &request, Code::NotFound).await.map(drop)
+        self.caller.once(id, &request, Code::NotFound).await
     }
 
     pub(super) async fn verify(&self) -> Option<()> {

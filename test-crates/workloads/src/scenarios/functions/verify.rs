@@ -79,6 +79,13 @@ fn check_run(caller: &Caller, ledger: &Ledger, run: &FunctionRun, plan: &Plan) {
             mark,
             format_args!("{id} had {:?}, and has {stored:?}", record.result),
         );
+        // The answer of the same call has the result, too. If that counts, the call was not over.
+        let is_refusal_true = stored.as_ref().is_none_or(|it| !record.refused.contains(it));
+        caller.check(
+            is_refusal_true,
+            mark,
+            format_args!("the checkpoint of {id} was refused in a live call"),
+        );
         if record.executions.len() > 1 {
             caller.count("steps that have run again after a fault");
             caller.check(

@@ -19,8 +19,13 @@ pub(super) struct Worker {
     session: Session,
 }
 
-/// A job, and the token of its lock.
-type Taken = (Job, String);
+/// A job that the worker has taken.
+struct Taken {
+    job: Job,
+    token: String,
+    /// The lock was not taken or extended earlier. So it lasts for at least [`LOCK_TIME`] from then on.
+    locked_since: Millis,
+}
 
 impl Worker {
     pub(super) fn new(caller: &Caller, ledger: &Arc<Mutex<Ledger>>, queue: &'static str) -> Self {
@@ -36,8 +41,11 @@ impl Worker {
     pub(super) async fn run(mut self) -> Option<()> {
         loop {
             let take = self.take(self.caller.poll_time());
+            let locked_since = self.caller.now();
             let mut next = match self.session.must(self.queue, Kind::Take(take.clone())).await? {
-                outcome::Kind::Taken(mut taken) => taken.jobs.pop().map(|job| (job, take.token)),
+                outcome::Kind::Taken(mut taken) => {
+                    taken.jobs.pop().map(|job| Taken { job, token: take.token, locked_since })
+                }
                 other => return self.session.unexpected(&other),
             };
             while let Some(taken) = next {
@@ -55,21 +63,24 @@ impl Worker {
     }
 
     /// Returns the next job, if the report has taken one.
-    async fn handle(&mut self, (job, token): Taken) -> Option<Option<Taken>> {
+    async fn handle(&mut self, taken: Taken) -> Option<Option<Taken>> {
+        let Taken { job, token, mut locked_since } = taken;
         let (plan, began) = (Plan::of(&job), self.caller.now());
         self.caller.note(&format_args!("{} begins as job {} with {token}", plan.mark, job.id));
         if plan.stalls && job.attempts_started == 1 {
             self.caller.sleep(LOCK_TIME + self.caller.one_of(&[50, 200, 500])).await;
         } else {
-            self.work(&job, &token, plan.time).await?;
+            self.work(&job, &token, plan.time, &mut locked_since).await?;
         }
-        let time = began..self.caller.now();
+        let reported = self.caller.now();
+        let time = began..reported;
         let next = self.caller.percent(50).then(|| self.take(0));
         let (report, end) = report(&job, &plan, &token, next.clone());
         let (end, taken) = match self.session.try_to(self.queue, report).await? {
             outcome::Kind::Ended(ended) => (end, ended.next.and_then(|mut next| next.jobs.pop())),
             outcome::Kind::Refusal(refusal) if refusal.code.starts_with("lock-") => {
                 self.caller.count("reports about jobs whose lock was lost");
+                self.check_lock_has_ended(&job, locked_since);
                 (End::LockLost, None)
             }
             other => return self.session.unexpected(&other),
@@ -80,16 +91,39 @@ impl Worker {
             time,
             end,
         });
-        Some(taken.zip(next.map(|take| take.token)))
+        Some(taken.zip(next).map(|(job, take)| Taken {
+            job,
+            token: take.token,
+            locked_since: reported,
+        }))
     }
 
-    async fn work(&mut self, job: &Job, token: &str, time: Millis) -> Option<()> {
+    /// The server has said so. That is only true if the lock has had its time.
+    fn check_lock_has_ended(&self, job: &Job, locked_since: Millis) {
+        let about = format!("the end of the lock of {}", Plan::of(job).mark);
+        self.caller.check_not_early(&about, self.caller.now(), locked_since + LOCK_TIME);
+    }
+
+    async fn work(
+        &mut self,
+        job: &Job,
+        token: &str,
+        time: Millis,
+        locked_since: &mut Millis,
+    ) -> Option<()> {
         for _ in 0..time / EXTEND_EVERY {
             self.caller.sleep(EXTEND_EVERY).await;
             let locks = vec![Lock { id: job.id.clone(), token: token.to_owned(), new_token: None }];
-            self.session
+            let asked = self.caller.now();
+            match self
+                .session
                 .must(self.queue, Kind::Extend(Extend { locks, ..Extend::default() }))
-                .await?;
+                .await?
+            {
+                outcome::Kind::Ids(lost) if lost.ids.is_empty() => *locked_since = asked,
+                outcome::Kind::Ids(_) => self.check_lock_has_ended(job, *locked_since),
+                other => return self.session.unexpected(&other),
+            }
         }
         self.caller.sleep(time % EXTEND_EVERY).await;
         Some(())

@@ -216,8 +216,7 @@ impl Limits {
             workflow_id_reuse_policy: WorkflowIdReusePolicy::RejectDuplicate.into(),
             ..api::start(QUEUE, id, Some(payload::of_json(&plan)))
         };
-        // An earlier attempt may have started it.
-        self.caller.may(id, &request, Code::AlreadyExists).await?;
+        self.caller.must(id, &request).await?;
         lock(&self.started).insert(id.to_owned(), (kind, plan));
         self.caller.count("workflows under limit rules");
         Some(())

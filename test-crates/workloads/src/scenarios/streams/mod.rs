@@ -13,10 +13,12 @@ use std::sync::{Arc, Mutex};
 
 use client::parts;
 use futures_util::future::{join, join_all};
+use proto::steadfast::api::v1::stream_refusal::Reason;
 use proto::steadfast::api::v1::{
     AppendStreamRequest, CreateStreamRequest, DescribeStreamRequest, StreamAddress, StreamEntry,
+    StreamRefusal,
 };
-use tonic::Code;
+use tonic::{Code, Status};
 
 use self::owner::Owner;
 use self::producer::Written;
@@ -150,4 +152,9 @@ impl Stream {
         };
         self.caller.may(&self.mark, &request, Code::NotFound).await
     }
+}
+
+/// Why a rule of streams has refused a call.
+fn reason_of(status: &Status) -> Option<Reason> {
+    client::detail::<StreamRefusal>(status).map(|refusal| refusal.reason())
 }

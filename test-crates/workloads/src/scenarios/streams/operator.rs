@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use proto::steadfast::api::v1::stream_refusal::Reason;
 use proto::steadfast::api::v1::{
     AppendStreamRequest, ReadStreamRequest, StreamEntry, StreamMessage, StreamProducer,
 };
 
-use super::Stream;
 use super::owner::{Kind, Owner};
+use super::{Stream, reason_of};
 use crate::scenarios::NAMESPACE;
-use crate::world::is_retryable;
 
 /// Higher than any attempt.
 const OWN_EPOCHS: u64 = 1_000;
@@ -126,13 +126,15 @@ impl Scenario<'_> {
             ..self.stream.append()
         };
         caller.count("appends");
-        match caller.attempt(mark, &request).await {
-            Err(status) if is_retryable(&status) => {
-                self.has_stray_append = true;
-                caller.call(mark, &request).await.is_ok()
-            }
-            answer => answer.is_ok(),
+        let (answer, is_repeat) = caller.call_until_answered(mark, &request).await;
+        self.has_stray_append |= is_repeat;
+        // The stream is open, so only another execution can be in the way.
+        if let Err(status) = &answer
+            && !matches!(reason_of(status), Some(Reason::Fenced | Reason::SequenceGap))
+        {
+            caller.refused::<AppendStreamRequest, ()>(mark, status);
         }
+        answer.is_ok()
     }
 
     async fn entries(&self) -> Option<Vec<StreamEntry>> {

@@ -113,7 +113,7 @@ impl<'s> Owner<'s> {
                     workflow_execution: parts::execution(mark, ""),
                     ..Default::default()
                 };
-                caller.may(mark, &request, Code::NotFound).await.map(drop)
+                caller.once(mark, &request, Code::NotFound).await
             }
             Kind::Activity => {
                 let request = TerminateActivityExecutionRequest {
@@ -149,13 +149,13 @@ impl<'s> Owner<'s> {
                 for run in caller.must(mark, &list).await?.executions {
                     let (namespace, workflow_execution) = (NAMESPACE.to_owned(), run.execution);
                     let request = DeleteWorkflowExecutionRequest { namespace, workflow_execution };
-                    caller.may(mark, &request, Code::NotFound).await?;
+                    caller.once(mark, &request, Code::NotFound).await?;
                 }
             }
             Kind::Activity => {
                 let (activity_id, run_id) = (mark.to_owned(), String::new());
                 let request = DeleteActivityExecutionRequest { namespace, activity_id, run_id };
-                caller.may(mark, &request, Code::NotFound).await?;
+                caller.once(mark, &request, Code::NotFound).await?;
             }
             Kind::Job(session) => {
                 let remove = Remove { id: mark.to_owned(), ..Remove::default() };
@@ -164,7 +164,7 @@ impl<'s> Owner<'s> {
             Kind::FunctionRun(..) => return Some(false),
             Kind::Nobody => {
                 let request = DeleteStreamRequest { namespace, stream: Some(address.clone()) };
-                caller.may(mark, &request, Code::NotFound).await?;
+                caller.once(mark, &request, Code::NotFound).await?;
             }
         }
         Some(true)
@@ -187,7 +187,7 @@ async fn start_workflow<'s>(caller: &Caller, mark: &str) -> Option<Kind<'s>> {
         workflow_id_reuse_policy: WorkflowIdReusePolicy::RejectDuplicate.into(),
         ..api::start(mark, mark, None)
     };
-    caller.may(mark, &request, Code::AlreadyExists).await.map(|_| Kind::Workflow)
+    caller.must(mark, &request).await.map(|_| Kind::Workflow)
 }
 
 async fn start_activity<'s>(caller: &Caller, mark: &str) -> Option<Kind<'s>> {

@@ -1,9 +1,10 @@
 //! A producer. It repeats each append until it has the answer, so it knows what its stream must have.
 
+use proto::steadfast::api::v1::stream_refusal::Reason;
 use proto::steadfast::api::v1::{AppendStreamRequest, StreamMessage, StreamProducer};
 
-use super::Stream;
-use crate::world::lock;
+use super::{Stream, reason_of};
+use crate::world::{is_retryable, lock};
 
 /// What a producer has added to its stream.
 pub(super) struct Written {
@@ -39,12 +40,17 @@ impl Stream {
                 caller.sleep(caller.one_of(&[1, 20, 400])).await;
             }
             if let Some(zombie) = unsent.take() {
-                self.check_refused(&zombie, "an attempt appends after its retry").await;
+                self.check_refused(&zombie, Reason::Fenced).await;
             }
             let mut next = count;
             if attempt + 1 < attempts && caller.percent(50) {
                 let request = self.numbered(&written.producer, attempt, next, 1);
-                let is_certain = caller.attempt(&self.mark, &request).await.is_ok();
+                let is_certain = match caller.attempt(&self.mark, &request).await {
+                    Err(status) if !is_retryable(&status) => {
+                        return caller.refused::<AppendStreamRequest, _>(&self.mark, &status);
+                    }
+                    answer => answer.is_ok(),
+                };
                 written.expect(&request, is_certain);
                 next += 1;
             }
@@ -55,15 +61,16 @@ impl Stream {
 
     /// Called after a reader has got the end.
     pub(super) async fn check_closed(&self) {
-        self.check_refused(&self.numbered("late", 0, 0, 1), "it takes an append after its end")
-            .await;
+        self.check_refused(&self.numbered("late", 0, 0, 1), Reason::Closed).await;
     }
 
-    async fn check_refused(&self, request: &AppendStreamRequest, problem: &str) {
+    async fn check_refused(&self, request: &AppendStreamRequest, reason: Reason) {
+        let answer = self.caller.call(&self.mark, request).await;
+        let is_right = answer.as_ref().err().and_then(reason_of) == Some(reason);
         self.caller.check(
-            self.caller.call(&self.mark, request).await.is_err(),
+            is_right,
             &self.mark,
-            problem,
+            format_args!("an append has {answer:?}, and not {reason:?}"),
         );
     }
 
