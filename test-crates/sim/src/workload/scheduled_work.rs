@@ -6,12 +6,18 @@ use client::parts;
 use proto::steadfast::api::v1::{PollJobsRequest, ProcessJobsRequest};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Batch, Complete, Fail, Operation, Take, outcome};
-use proto::temporal::api::command::v1::FailWorkflowExecutionCommandAttributes;
+use proto::temporal::api::command::v1::{
+    Command, ContinueAsNewWorkflowExecutionCommandAttributes,
+    FailWorkflowExecutionCommandAttributes,
+};
+use proto::temporal::api::enums::v1::EventType;
+use proto::temporal::api::history::v1::HistoryEvent;
+use proto::temporal::api::history::v1::history_event::Attributes as A;
 
 use super::sdk::Sdk;
-use crate::chance;
 use crate::scheduler::{self, Millis, sleep};
 use crate::shared::Shared;
+use crate::{chance, trace};
 
 /// After this time, a task or a job that was lost on its way goes to a worker again.
 pub(super) const LOCK_TIME: Millis = 3_000;
@@ -35,6 +41,26 @@ pub(super) fn fails(id: &str) -> bool {
     id.bytes().map(u32::from).sum::<u32>().is_multiple_of(3)
 }
 
+/// The first run of a canceled action continues as new. The next one must have the request, too, and then does the work.
+fn answer_cancel(id: &str, events: &[HistoryEvent]) -> Option<Command> {
+    let is_canceled = events
+        .iter()
+        .any(|event| event.event_type() == EventType::WorkflowExecutionCancelRequested);
+    let Some(A::WorkflowExecutionStartedEventAttributes(start)) = &events.first()?.attributes
+    else {
+        return None;
+    };
+    if start.continued_execution_run_id.is_empty() {
+        return is_canceled
+            .then(|| parts::command(ContinueAsNewWorkflowExecutionCommandAttributes::default()));
+    }
+    trace::count("canceled actions that have continued as new");
+    if !is_canceled {
+        trace::problem(format_args!("{id}: its second run does not know of the cancellation"));
+    }
+    None
+}
+
 impl Worker {
     /// Only returns after a problem.
     pub(super) async fn run(self, takes_jobs: bool) -> Option<()> {
@@ -50,6 +76,13 @@ impl Worker {
         let poll = workloads::api::poll_workflow(parts::queue(self.queue), "worker");
         let task = self.sdk.must(self.queue, &poll).await?;
         let Some(id) = task.workflow_execution.map(|it| it.workflow_id) else { return Some(()) };
+        let events = task.history.unwrap_or_default().events;
+        if let Some(command) = answer_cancel(&id, &events) {
+            let request = workloads::api::completion(task.task_token, vec![command]);
+            // The task may have timed out, or a new event may prevent the close.
+            drop(self.sdk.call(&id, &request).await);
+            return Some(());
+        }
         let attempt = self.work(&id).await;
         let failure = Some(workloads::api::application_failure(ERROR));
         let end = match fails(&id) {
