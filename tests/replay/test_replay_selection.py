@@ -56,12 +56,18 @@ def test_rare_paths_and_rare_data_are_found_and_counted(deploy_of, server):
     assert summaries(report) == ["1 of 100 open runs of Order would stop: at step 2 it ran step `refund`, and the new code runs step `repay`."]
     assert report["findings"][0]["examples"][0]["workflowId"] == "order-37"
     assert report["findings"][0]["place"].endswith("order.mjs:5")
-    assert report["paths"] == 2 and report["replayed"] < 12
-    assert summaries(check(REFUND + "input.address.city;")) == ["1 of 100 open runs of Order would stop: the new code raises an error."]
-    assert check(REFUND + "await ctx.sleep(1);")["broken"] == 100
+    assert (report["paths"], report["replayed"], report["isSample"]) == (2, 100, False)
+    for_one_value = REFUND + "if (input.number === 61) await ctx.sleep(1);"
+    assert check(for_one_value)["broken"] == 1
+
+    sample = check(REFUND, "--sample")
+    assert sample["isSample"] and sample["replayed"] < 12
+    assert sample["summary"] == f"The new code fits a sample of {sample['replayed']} of 100 open runs (2 paths)."
+    assert summaries(check(REFUND + "input.address.city;", "--sample")) == ["1 of 100 open runs of Order would stop: the new code raises an error."]
+    assert check(REFUND + "await ctx.sleep(1);", "--sample")["broken"] == 100
 
     for_old_runs = REFUND + "if (input.number < 10) await ctx.sleep(1);"
-    assert summaries(check(for_old_runs))[0].startswith("At least 1 of 100")
+    assert summaries(check(for_old_runs, "--sample"))[0].startswith("At least 1 of 100")
     assert summaries(check(for_old_runs, "--all"))[0].startswith("10 of 100")
     assert check(for_old_runs, "--query", "WorkflowId = ‘order-20’ OR WorkflowId = 'order-21'")["summary"].startswith("The new code fits 2 open")
 

@@ -13,7 +13,8 @@ pub struct Options {
     pub program: Option<Program>,
     /// The task queues that must be checked. Without any, all that the worker polls are.
     pub task_queues: Vec<String>,
-    pub replays_all: bool,
+    /// Replays only a few runs of each path.
+    pub samples: bool,
     pub allows_local_activities: bool,
     pub save_to: Option<PathBuf>,
     /// How long the worker may take to poll, and to answer.

@@ -37,6 +37,8 @@ pub struct Report {
     pub runs: u64,
     pub paths: u64,
     pub replayed: u64,
+    /// Whether the caller has asked for a sample, so that runs outside it may break.
+    pub is_sample: bool,
     pub broken: u64,
     /// The runs that are left out, because they are pinned to another version.
     pub pinned: u64,
@@ -112,7 +114,11 @@ impl Report {
         self.findings.sort_by_key(|it| (it.effect, u64::MAX - it.runs, it.summary.clone()));
         self.broken = self.findings.iter().filter(|it| it.breaks()).map(|it| it.runs).sum();
         let (runs, paths) = (counted(self.runs, noun), counted(self.paths, "path"));
-        let extent = format!("{paths}, {} replayed", counted(self.replayed, "run"));
+        let replayed = counted(self.replayed, "run");
+        let extent = match self.is_sample {
+            true => format!("{paths}, a sample of {replayed} replayed"),
+            false => format!("{paths}, {replayed} replayed"),
+        };
         (self.result, self.summary) = if self.error.is_some() {
             (Outcome::Incomplete, String::new())
         } else if !has_worker {
@@ -130,7 +136,13 @@ impl Report {
                 0 => String::new(),
                 count => format!(", with {}", text::counted(count, "notice")),
             };
-            (Outcome::Fits, format!("The new code fits {runs}{notices} ({extent})."))
+            let fitting = match self.is_sample {
+                true => {
+                    format!("a sample of {} of {runs}{notices} ({paths})", number(self.replayed))
+                }
+                false => format!("{runs}{notices} ({extent})"),
+            };
+            (Outcome::Fits, format!("The new code fits {fitting}."))
         };
     }
 }

@@ -1,4 +1,4 @@
-//! Reads the runs of a task queue, has some of each path judged, and counts the results.
+//! Reads the runs of a task queue, has them judged, and counts the results.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -131,8 +131,9 @@ impl<'a> Scan<'a> {
         tally.report.runs += 1;
         tally.unbegun += u64::from(run.recorded() == 0);
         *tally.totals.entry((run.workflow_type.clone(), run.is_closed())).or_default() += 1;
-        let takes_all = self.options.replays_all || self.source.server().is_none();
-        tally.sample.add(path, path::shape(run), &run.execution, takes_all)
+        let takes_all = !self.options.samples;
+        let shape = if takes_all { 0 } else { path::shape(run) };
+        tally.sample.add(path, shape, &run.execution, takes_all)
     }
 
     async fn judge(&self, run: &Arc<Run>, group: GroupId, judge: &Judge<'_>) -> Result<()> {
@@ -185,14 +186,12 @@ impl<'a> Scan<'a> {
             finding.summarise(total.copied().unwrap_or(finding.runs));
         }
         let skipped = if report.replayed > 0 { report.runs - report.replayed } else { 0 };
+        report.is_sample = self.options.samples;
         let omissions = [
             (report.pinned, "pinned to another version, which this worker would not get."),
             (unbegun, "without a first step yet, which any order of steps fits."),
             (missing, "deleted during the check."),
-            (
-                skipped,
-                "on the same paths as replayed runs. Their data may differ; --all replays each.",
-            ),
+            (skipped, "outside the sample. Their data may differ from that of the replayed runs."),
         ];
         for (count, words) in omissions.into_iter().filter(|(count, _)| *count > 0) {
             report.not_checked.push(format!("{} {words}", counted(count, "run")));

@@ -93,7 +93,7 @@ fn options(asked: &ReplayCommand) -> Result<Options> {
         listen,
         program,
         task_queues: asked.task_queue.clone(),
-        replays_all: asked.all,
+        samples: asked.sample,
         allows_local_activities: asked.allow_local_activities,
         save_to: asked.save.clone(),
         timeout: asked.timeout,

@@ -27,8 +27,12 @@ pub(crate) struct ReplayCommand {
     #[arg(value_parser = parse_listen)]
     pub listen: Option<SocketAddr>,
 
-    /// Replay each run, and not only a few of each path.
-    #[arg(long)]
+    /// Replay only a few runs of each path. This is faster, but a run outside the sample may break.
+    #[arg(long, conflicts_with_all = ["all", "from"])]
+    pub sample: bool,
+
+    /// Deprecated: each run is replayed by default.
+    #[arg(long, hide = true)]
     pub all: bool,
 
     /// Only the runs that match this list filter.

@@ -35,12 +35,12 @@ Examples:
     Work(Box<super::work::Work>),
     /// Before a deploy, find the open workflows that new code would break. Changes nothing.
     ///
-    /// It starts your worker against a stand-in for the server, and has it replay a few runs of each path (sequence of steps). No activity runs. The exit
+    /// It starts your worker against a stand-in for the server, and has it replay every open run. No activity runs. The exit
     /// code is 0 if all runs fit, 1 if some would break, and 2 if the check is incomplete.
     #[command(after_help = "\
 Examples:
   steadfast replay -- python worker.py
-  steadfast replay --query \"WorkflowType = 'Order'\" --all -- node worker.js
+  steadfast replay --query \"WorkflowType = 'Order'\" -- node worker.js
   steadfast replay --save histories               one history for each path
   steadfast replay --from histories -- ./worker   needs no server")]
     Replay(Box<super::replay::ReplayCommand>),
