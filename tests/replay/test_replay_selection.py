@@ -11,6 +11,7 @@ from client import eventually, payloads
 from deploys import SDKS, TASK_QUEUE, WORKERS, Deploy, Run, Worker, blamed
 from http_api import request
 from own_server import Reference, binary
+from scripts import begin, python_workers, summaries
 
 pytestmark = [pytest.mark.own_server, pytest.mark.slow]
 
@@ -37,10 +38,6 @@ def start(client, name, value=None, queue=TASK_QUEUE):
     fields = {"workflow_type": {"name": "Order"}, "task_queue": {"name": queue}, "input": payloads(value)}
     client("StartWorkflowExecution", workflow_id=name, request_id=str(uuid.uuid4()), **fields)
     return Run(client, name)
-
-
-def summaries(report):
-    return [finding["summary"] for finding in report["findings"]]
 
 
 def test_rare_paths_and_rare_data_are_found_and_counted(deploy_of, server):
@@ -70,6 +67,23 @@ def test_rare_paths_and_rare_data_are_found_and_counted(deploy_of, server):
     assert summaries(check(for_old_runs, "--sample"))[0].startswith("At least 1 of 100")
     assert summaries(check(for_old_runs, "--all"))[0].startswith("10 of 100")
     assert check(for_old_runs, "--query", "WorkflowId = ‘order-20’ OR WorkflowId = 'order-21'")["summary"].startswith("The new code fits 2 open")
+
+
+def test_a_child_with_another_id(deploy_of, server):
+    code = """
+@workflow.defn
+class Parent(Base):
+    @workflow.run
+    async def run(self):
+        await workflow.execute_child_workflow("Child", id="new" if IS_NEW else "old", task_queue="children")
+"""
+    deploy = deploy_of("small", {})
+    old, new = python_workers(deploy, code)
+    with old.start(server.address):
+        begin(server.client, "Parent")
+    assert summaries(deploy.report(new, "--task-queue", TASK_QUEUE)) == [
+        "1 of 1 open run of Parent would stop: at step 1 it started child `Child`, and the new code does so with another id."
+    ]
 
 
 def test_it_names_what_it_leaves_out(deploy_of, server):

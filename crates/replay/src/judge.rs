@@ -263,6 +263,10 @@ impl<'a> Judge<'a> {
 }
 
 impl Difference {
+    pub(crate) fn has_same_step(&self) -> bool {
+        self.recorded == self.now && self.now.as_ref().is_some_and(Step::has_chosen_id)
+    }
+
     fn beyond_history(fault: Fault) -> Self {
         let may_be_intended = fault.fails_run && !fault.says(said::is_bug_that_fails_run);
         Self { may_be_intended, ..Self::of(fault) }

@@ -98,6 +98,8 @@ enum Reason {
     NewStep,
     PendingFailure,
     Mismatch,
+    /// The step has the recorded kind and name. SDKs compare only its id besides these.
+    OtherId,
     UnknownType,
     /// With the group of its failure.
     Error(String),
@@ -153,6 +155,7 @@ impl Finding {
         let reason = match fault {
             None => Reason::NewStep,
             Some(_) if difference.may_be_intended => Reason::PendingFailure,
+            Some(fault) if fault.is_mismatch && difference.has_same_step() => Reason::OtherId,
             Some(fault) if fault.is_mismatch => Reason::Mismatch,
             Some(fault) if fault.says(said::is_unknown_workflow) => Reason::UnknownType,
             Some(fault) => Reason::Error(fault.group()),
@@ -236,10 +239,13 @@ impl Finding {
             (Reason::NewStep, _) => {
                 format!("at the next event, the new code {}", now.unwrap_or_default())
             }
+            (Reason::OtherId, Some(recorded)) => {
+                format!("{at}{they} {recorded}, and the new code does so with another id")
+            }
             (Reason::Mismatch, Some(recorded)) => {
                 format!("{at}{they} {recorded}, and the new code {}", now.unwrap_or("does not"))
             }
-            (Reason::Mismatch, None) => match now {
+            (Reason::Mismatch | Reason::OtherId, None) => match now {
                 Some(now) => format!("{at}{they} waited, and the new code {now}"),
                 None => format!("{at}the new code does not match the history"),
             },
@@ -270,7 +276,7 @@ fn remedy(reason: &Reason, difference: &Difference, sdk: Sdk) -> Option<String> 
         Reason::Error(_) => {
             "Fix the error. The code must accept the inputs and results that these runs have recorded."
         }
-        Reason::Mismatch => return Some(sdk.remedy()),
+        Reason::Mismatch | Reason::OtherId => return Some(sdk.remedy()),
         Reason::NewStep | Reason::PendingFailure => return None,
     };
     Some(text.to_owned())

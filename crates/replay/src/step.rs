@@ -100,6 +100,14 @@ impl Step {
         )
     }
 
+    /// Whether the code may choose its id.
+    pub(crate) fn has_chosen_id(&self) -> bool {
+        matches!(
+            self.kind,
+            CommandType::ScheduleActivityTask | CommandType::StartChildWorkflowExecution
+        )
+    }
+
     pub(crate) fn is_patch(&self) -> bool {
         self.marker == MarkerKind::Patch
     }
