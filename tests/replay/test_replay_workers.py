@@ -12,6 +12,7 @@ from changes import only
 from client import PATIENCE, eventually, payloads
 from deploys import Worker
 from own_server import binary
+from scripts import python_workers
 
 pytestmark = [pytest.mark.own_server, pytest.mark.slow]
 
@@ -102,7 +103,7 @@ def test_reads_are_passed_on_and_writes_are_not(deploy):
     code = """
 assert client("CountWorkflowExecutions").count == 1 and "TEMPORAL_API_KEY" not in os.environ
 with refused("PERMISSION_DENIED"): client("TerminateWorkflowExecution", workflow_execution={"workflow_id": "ActivityRenamed"})
-with refused("ALREADY_EXISTS", detail="WorkflowExecutionAlreadyStartedFailure"): client("CreateSchedule", schedule_id="nightly")
+with refused("ALREADY_EXISTS"): client("RegisterNamespace")
 assert os.environ["STEADFAST_JOBS_URL"] == "http://" + os.environ["TEMPORAL_ADDRESS"]
 print("as expected")
 """
@@ -110,8 +111,48 @@ print("as expected")
     worker.env["TEMPORAL_API_KEY"] = "secret"
     report = deploy.report(worker)
     assert "as expected" in report["workerOutput"]
-    assert report["refusedCalls"] == ["CreateSchedule", "TerminateWorkflowExecution"]
+    assert report["refusedCalls"] == ["RegisterNamespace", "TerminateWorkflowExecution"]
     assert deploy.histories() == histories
+
+
+AT_START = """
+from temporalio.client import Schedule, ScheduleActionStartWorkflow, ScheduleAlreadyRunningError, ScheduleSpec, ScheduleUpdate
+from temporalio.common import WorkflowIDConflictPolicy
+
+@workflow.defn
+class Singleton(Base):
+    @workflow.run
+    async def run(self):
+        await self.end()
+
+class Result:
+    def __init__(self, handle):
+        self.run = handle.result
+
+async def beside(client):
+    options = {"id": "singleton", "task_queue": "orders"}
+    handle = await client.start_workflow("Singleton", id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING, **options)
+    await client.start_workflow("Singleton", start_signal="finish", **options)
+    schedule = Schedule(ScheduleActionStartWorkflow("Singleton", **options), ScheduleSpec(cron_expressions=["0 3 * * *"]))
+    try:
+        await client.create_schedule("nightly", schedule)
+    except ScheduleAlreadyRunningError:
+        pass
+    await client.get_schedule_handle("nightly").update(lambda it: ScheduleUpdate(it.description.schedule))
+    await client.get_schedule_handle("nightly").unpause()
+    return [Result(handle)]
+"""
+
+
+def test_a_worker_may_start_workflows_and_write_schedules_at_its_start(deploy, tmp_path):
+    _, worker = python_workers(deploy, AT_START)
+    subprocess.run([binary(), "replay", "--address", deploy.server.address, "--save", tmp_path / "saved"], check=True)
+    for flags in [(), ("--from", tmp_path / "saved")]:
+        report = deploy.report(worker, *flags)
+        assert (report["error"], report["replayed"]) == (None, 1), report
+        assert report["refusedCalls"] == ["CreateSchedule", "PatchSchedule", "SignalWithStartWorkflowExecution", "StartWorkflowExecution", "UpdateSchedule"]
+    assert deploy.server.client("CountWorkflowExecutions").count == 1
+    assert not deploy.server.client("ListSchedules").schedules
 
 
 @pytest.mark.needs("linux")

@@ -5,16 +5,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::Method;
-use prost::Message;
 use proto::grpc::health::v1::HealthCheckResponse;
 use proto::grpc::health::v1::health_check_response::ServingStatus;
 use proto::temporal::api::enums::v1::{NamespaceState, TaskQueueKind};
-use proto::temporal::api::errordetails::v1::WorkflowExecutionAlreadyStartedFailure;
 use proto::temporal::api::namespace::v1::NamespaceInfo;
 use proto::temporal::api::operatorservice::v1::ListSearchAttributesRequest;
 use tokio::time::{sleep, timeout};
-use tonic::{Code, Status};
+use tonic::Status;
 
+use super::grpc::{decode, encode};
 use super::{Queue, StandIn};
 use crate::answer::Reply;
 use crate::api;
@@ -45,9 +44,7 @@ impl StandIn {
                 self.end_of_poll().await;
                 Ok(Bytes::new())
             }
-            "GetWorkflowExecutionHistory" => {
-                encode(&self.tasks.history(&decode(request)?).ok_or_else(discarded)?)
-            }
+            "GetWorkflowExecutionHistory" => self.history(decode(request)?).await,
             "RespondWorkflowTaskCompleted" => {
                 let request: api::RespondWorkflowTaskCompletedRequest = decode(request)?;
                 self.tasks.reply(&request.task_token, Reply::Completed(request.commands));
@@ -64,10 +61,8 @@ impl StandIn {
                 Err(discarded())
             }
             "ResetStickyTaskQueue" | "ShutdownWorker" | "RecordWorkerHeartbeat" => Ok(Bytes::new()),
-            _ => match (&self.server, read_method(method)) {
-                (Some((server, _)), Some(read)) => server.call_raw(read, request).await,
-                _ => Err(self.refuse(method)),
-            },
+            "DescribeSchedule" => self.describe_schedule(request).await,
+            _ => self.pass_on(method, request).await,
         }
     }
 
@@ -124,37 +119,37 @@ impl StandIn {
         api::DescribeNamespaceResponse { namespace_info: Some(info), ..Default::default() }
     }
 
-    fn refuse(&self, method: &str) -> Status {
-        self.seen.send_modify(|seen| seen.refused_calls.extend([method.to_owned()]));
-        let text = format!(
-            "steadfast replay does not pass {method} on; skip this call if STEADFAST_REPLAY is set"
-        );
-        match method {
-            // Programs make these calls at each start, and so they expect this error.
-            "CreateSchedule" => already_started(text),
-            "RegisterNamespace" | "AddSearchAttributes" => Status::already_exists(text),
-            _ => Status::permission_denied(text),
+    /// A check of files has no server, and so no workflow and no schedule.
+    pub(super) async fn pass_on(&self, method: &str, request: Bytes) -> Result<Bytes, Status> {
+        match (&self.server, read_method(method)) {
+            (Some((server, _)), Some(read)) => server.call_raw(read, request).await,
+            (None, _) if matches!(method, "DescribeSchedule" | "DescribeWorkflowExecution") => {
+                Err(Status::not_found("steadfast replay --from has no server"))
+            }
+            _ => self.discard(method, request),
         }
+    }
+
+    /// A workflow that the worker believes to have started never ends, so a wait for its result goes on.
+    async fn history(
+        &self,
+        request: api::GetWorkflowExecutionHistoryRequest,
+    ) -> Result<Bytes, Status> {
+        if !request.wait_new_event {
+            return encode(&self.tasks.history(&request).ok_or_else(discarded)?);
+        }
+        self.end_of_poll().await;
+        encode(&api::GetWorkflowExecutionHistoryResponse {
+            history: Some(Default::default()),
+            next_page_token: Bytes::from_static(b"open"),
+            ..Default::default()
+        })
     }
 }
 
 /// This code makes each SDK drop the run from its cache.
 fn discarded() -> Status {
     Status::not_found("steadfast replay has discarded this task, as it does with each one")
-}
-
-/// SDKs recognise a schedule that exists by this detail.
-fn already_started(message: String) -> Status {
-    let detail = proto::Any::from_msg(&WorkflowExecutionAlreadyStartedFailure::default());
-    let details = detail
-        .into_iter()
-        .map(|it| proto::Any { type_url: format!("type.googleapis.com{}", it.type_url), ..it });
-    let status = proto::google::rpc::Status {
-        code: Code::AlreadyExists as i32,
-        message,
-        details: details.collect(),
-    };
-    Status::with_details(Code::AlreadyExists, &status.message, status.encode_to_vec().into())
 }
 
 fn read_method(name: &str) -> Option<Method> {
@@ -183,12 +178,4 @@ fn system_info() -> api::GetSystemInfoResponse {
             ..Default::default()
         }),
     }
-}
-
-fn decode<M: Message + Default>(request: Bytes) -> Result<M, Status> {
-    M::decode(request).map_err(|error| Status::invalid_argument(error.to_string()))
-}
-
-fn encode(message: &impl Message) -> Result<Bytes, Status> {
-    Ok(message.encode_to_vec().into())
 }

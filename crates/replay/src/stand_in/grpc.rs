@@ -15,6 +15,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use prost::Message;
 use tokio::net::{TcpListener, TcpStream};
 use tonic::Status;
 use tonic::body::Body;
@@ -91,4 +92,12 @@ fn response(message: Bytes) -> Response<Body> {
         Response::new(Body::new(Full::new(frame).with_trailers(ready(Some(Ok(trailers))))));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     response
+}
+
+pub(super) fn decode<M: Message + Default>(request: Bytes) -> Result<M, Status> {
+    M::decode(request).map_err(|error| Status::invalid_argument(error.to_string()))
+}
+
+pub(super) fn encode(message: &impl Message) -> Result<Bytes, Status> {
+    Ok(message.encode_to_vec().into())
 }

@@ -1,12 +1,14 @@
 //! The stand-in: a server on loopback that gives a worker probes, and nothing else.
 //!
-//! - `grpc`: connections and frames. `calls`: what each call gets. `queue`: probes on their way to the worker and back.
+//! - `grpc`: connections and frames. `calls`: what each call gets. `writes`: what those get that would change something.
+//! - `queue`: probes on their way to the worker and back.
 
 mod calls;
 mod grpc;
 mod queue;
+mod writes;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +21,7 @@ use tokio::time::{Instant, timeout_at};
 
 pub(crate) use self::queue::Queue;
 use self::queue::Tasks;
+use crate::api;
 use crate::error::{Error, Result};
 use crate::source::Server;
 
@@ -40,6 +43,8 @@ struct Seen {
     queues: Vec<Arc<Queue>>,
     shared_queues: BTreeSet<String>,
     refused_calls: BTreeSet<String>,
+    /// Those that the worker believes to have created, by their ids.
+    schedules: BTreeMap<String, api::DescribeScheduleResponse>,
 }
 
 impl StandIn {

@@ -125,7 +125,7 @@ fn page(report: &Report, style: Style) -> String {
         page += &format!("-o json lists {} more.\n\n", text::counted(more, "finding"));
     }
     page += &list("Not checked:", &report.not_checked);
-    page += &list("These calls of the worker were refused:", &report.refused_calls);
+    page += &list("These calls of the worker have not reached the server:", &report.refused_calls);
     if !report.summary.is_empty() {
         page += &(style.bold(&printable(&report.summary)) + "\n");
     }
