@@ -92,13 +92,6 @@ def test_a_worker_in_another_namespace(deploy):
     assert 'polls the namespace "shop"' in deploy.report(worker)["error"]
 
 
-@pytest.mark.needs("linux")
-@pytest.mark.parametrize("first", ["", CLIENT + "client('GetSystemInfo')\n", "import os; os.fork() and os.wait(); os.setsid()\n"], ids=["plain", "second", "child"])
-def test_a_worker_with_the_real_address_in_its_code_is_killed(deploy, first):
-    code = first + f"import signal, socket; it = socket.create_connection(('127.0.0.1', {deploy.server.ports[0]})); signal.pause()"
-    assert f"connected to the real server at {deploy.server.address}" in deploy.report(script(code))["error"]
-
-
 def test_reads_are_passed_on_and_writes_are_not(deploy):
     code = """
 assert client("CountWorkflowExecutions").count == 1 and "TEMPORAL_API_KEY" not in os.environ
@@ -170,7 +163,9 @@ def test_an_interrupt_ends_all_processes_of_the_worker(server, number):
 def test_a_worker_that_is_started_in_another_way(deploy):
     command = [binary(), "replay", "--address", deploy.server.address, "--listen"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as check:
-        with deploy.new.start(check.stderr.readline().strip().split("=")[1]):
+        first_line = check.stderr.readline().strip()
+        assert first_line.startswith("Nothing keeps a worker that you start yourself from the real server.")
+        with deploy.new.start(first_line.split("=")[1]):
             assert check.wait(PATIENCE) == 1
         assert "ctx.patched" in check.stdout.read()
 

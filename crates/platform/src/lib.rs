@@ -7,6 +7,9 @@
 #[cfg_attr(not(target_os = "linux"), path = "file_system/other.rs")]
 #[cfg_attr(target_os = "linux", path = "file_system/linux.rs")]
 pub mod file_system;
+#[cfg_attr(not(target_os = "linux"), path = "sandbox/other.rs")]
+#[cfg_attr(target_os = "linux", path = "sandbox/linux/mod.rs")]
+pub mod sandbox;
 #[cfg(unix)]
 mod unix;
 #[cfg(windows)]

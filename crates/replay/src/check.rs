@@ -1,5 +1,6 @@
 //! The order of a check: start the stand-in and the worker, scan each task queue that the worker polls, and stop the worker.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::report::{Finding, Report, counted};
 use crate::scan::Scan;
 use crate::source::Source;
 use crate::stand_in::{Queue, StandIn};
-use crate::worker::Process;
+use crate::worker::{Isolation, Process, Program};
 
 /// A program may start its workers one after another. This is how long the check waits for the next one.
 const NEXT_QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -23,6 +24,7 @@ struct Check<'a> {
     progress: &'a dyn Fn(Progress),
     scan: Scan<'a>,
     stand_in: Option<Arc<StandIn>>,
+    isolation: Option<Isolation>,
     process: Option<Process>,
 }
 
@@ -35,7 +37,15 @@ pub fn check<'a>(
 ) -> LocalBoxFuture<'a, Report> {
     Box::pin(async move {
         let scan = Scan::new(source, options, progress);
-        let mut check = Check { source, options, progress, scan, stand_in: None, process: None };
+        let mut check = Check {
+            source,
+            options,
+            progress,
+            scan,
+            stand_in: None,
+            isolation: None,
+            process: None,
+        };
         let result = tokio::select! {
             result = check.run() => result,
             () = interrupt => Err(Error::Interrupted),
@@ -51,15 +61,34 @@ impl Check<'_> {
         }
         let Some(address) = self.options.listen else { return self.save().await };
         let stand_in = StandIn::start(address, self.source.server(), self.options.timeout).await?;
-        let stand_in = &*self.stand_in.insert(stand_in);
+        self.stand_in = Some(Arc::clone(&stand_in));
         (self.progress)(Progress::Listening(stand_in.address));
-        let replay = replay(self.source, self.options, &self.scan, stand_in);
-        let Some(program) = &self.options.program else { return replay.await };
-        let process = Process::start(program, stand_in.address, &self.options.namespace).await?;
+        let Some(program) = &self.options.program else {
+            return replay(self.source, self.options, &self.scan, &stand_in, || {}).await;
+        };
+        self.isolation = self.isolate(program, stand_in.address).await;
+        let isolation = self.isolation.as_ref();
+        let process =
+            Process::start(program, isolation, stand_in.address, &self.options.namespace)?;
+        let at_first_poll = || {
+            if isolation.is_some_and(|isolation| !isolation.has_worker()) {
+                let cause = "it is no descendant of this command, as in a container";
+                (self.progress)(Progress::NotIsolated(cause.to_owned()));
+            }
+        };
         tokio::select! {
-            result = replay => result,
-            error = self.process.insert(process).supervise(stand_in) => Err(error),
+            result = replay(self.source, self.options, &self.scan, &stand_in, at_first_poll) => result,
+            error = self.process.insert(process).supervise() => Err(error),
         }
+    }
+
+    async fn isolate(&self, program: &Program, stand_in: SocketAddr) -> Option<Isolation> {
+        let ports = match self.source.server() {
+            Some(server) => server.ports().await,
+            None => Vec::new(),
+        };
+        let isolation = Isolation::new(&program.real_server, &ports, stand_in);
+        isolation.map_err(|cause| (self.progress)(Progress::NotIsolated(cause.to_string()))).ok()
     }
 
     async fn save(&self) -> Result<()> {
@@ -77,6 +106,10 @@ impl Check<'_> {
         if let Some(stand_in) = &self.stand_in {
             report.refused_calls = stand_in.refused_calls();
             stand_in.end_polls();
+        }
+        if let Some(isolation) = &self.isolation {
+            report.is_isolated = isolation.has_worker();
+            report.refused_calls.extend(isolation.refusals());
         }
         if let Some(process) = self.process {
             let output = process.stop().await;
@@ -106,10 +139,12 @@ async fn replay(
     options: &Options,
     scan: &Scan<'_>,
     stand_in: &StandIn,
+    at_first_poll: impl FnOnce(),
 ) -> Result<()> {
     let deadline = Instant::now() + options.timeout;
     let mut queues = Queues { source, options, stand_in, done: Vec::new() };
     stand_in.first_poll(deadline).await?;
+    at_first_poll();
     while let Some(queue) = queues.next(deadline).await? {
         scan.replay(&queue).await?;
     }

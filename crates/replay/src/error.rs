@@ -44,10 +44,6 @@ pub enum Error {
         "the worker uses TLS, but the stand-in speaks plain text; turn TLS off in the worker if TEMPORAL_TLS is false"
     )]
     Tls,
-    #[error(
-        "the worker was killed, because it has connected to the real server at {0}; it must take its address from TEMPORAL_ADDRESS. It may have taken tasks there: see `steadfast status`"
-    )]
-    ReachedServer(SocketAddr),
     #[error("the worker has connected, but has not polled for workflow tasks within {}", precise(*.0))]
     NoPoll(Duration),
     #[error("the worker has not polled the task queue {queue:?} within {}", precise(*.timeout))]

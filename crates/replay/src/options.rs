@@ -21,9 +21,15 @@ pub struct Options {
     pub timeout: Duration,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Progress {
     Listening(SocketAddr),
-    Runs { done: u64, total: u64, paths: usize },
+    /// Nothing keeps the started worker from the real server. This says why.
+    NotIsolated(String),
+    Runs {
+        done: u64,
+        total: u64,
+        paths: usize,
+    },
 }

@@ -44,6 +44,8 @@ pub struct Report {
     pub pinned: u64,
     pub findings: Vec<Finding>,
     pub not_checked: Vec<String>,
+    /// Whether the system has kept the worker from the real server.
+    pub is_isolated: bool,
     /// The worker's calls that would have changed something.
     pub refused_calls: Vec<String>,
 }

@@ -21,7 +21,7 @@ pub struct ProcessTree {
 }
 
 impl ProcessTree {
-    /// Call it on the main thread: on Linux, the program gets SIGTERM when the calling thread ends.
+    /// Call it on a thread that lasts: on Linux, the program gets SIGTERM when the calling thread ends.
     pub fn spawn(command: &mut Command) -> io::Result<(Child, Self)> {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let id = format!("{}.{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
@@ -40,12 +40,6 @@ impl ProcessTree {
 
     pub fn kill(&self) {
         self.signal(Signal::SIGKILL);
-    }
-
-    /// Their ids. Only Linux lists them.
-    pub fn members(&self) -> Vec<i32> {
-        let members = all_processes().filter(|id| self.has_in_group(*id) || self.has_marked(*id));
-        members.map(Pid::as_raw).collect()
     }
 
     /// A process may have ended meanwhile, so errors do not count.

@@ -41,10 +41,6 @@ impl ProcessTree {
         // SAFETY: the handle is open.
         unsafe { TerminateJobObject(self.job.as_raw_handle(), 1) };
     }
-
-    pub fn members(&self) -> Vec<i32> {
-        Vec::new()
-    }
 }
 
 /// A job whose processes end when its handle is closed.

@@ -9,6 +9,7 @@ use client::Client;
 use futures_util::stream::{self, LocalBoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use prost::Message as _;
+use proto::steadfast::api::v1::DescribeServerRequest;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::history::v1::{History, HistoryEvent};
@@ -90,6 +91,13 @@ impl Server {
             server.conditions.push(format!("({query})"));
         }
         Ok(server)
+    }
+
+    /// Its ports for gRPC and HTTP. Temporal's server does not tell them, and the caller may lack the role.
+    pub(crate) async fn ports(&self) -> Vec<u16> {
+        let server = self.client.call(DescribeServerRequest {}).await.unwrap_or_default();
+        let port = |address: &String| address.rsplit_once(':')?.1.parse().ok();
+        [server.grpc_address, server.http_address].iter().filter_map(port).collect()
     }
 
     async fn open_condition(&self) -> Result<&'static str> {

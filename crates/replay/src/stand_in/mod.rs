@@ -78,10 +78,6 @@ impl StandIn {
         }
     }
 
-    pub(crate) async fn first_call(&self) {
-        self.until(|seen| seen.has_call).await;
-    }
-
     /// Waits until a worker polls such a task queue.
     pub(crate) async fn queue(
         &self,

@@ -1,10 +1,10 @@
 //! The user's worker program as a child process: its start, its output and its end.
 //!
-//! - `environment`: the variables that lead it to the stand-in. `guard`: notices if it goes to the real server all the same.
+//! - `environment`: the variables that lead it to the stand-in. `isolation`: keeps it from the real server.
 //! - `output`: what it prints.
 
 mod environment;
-mod guard;
+mod isolation;
 mod output;
 
 use std::ffi::OsString;
@@ -20,10 +20,9 @@ use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use self::guard::Guard;
+pub(crate) use self::isolation::Isolation;
 use self::output::{Output, read};
 use crate::error::{Error, Result};
-use crate::stand_in::StandIn;
 
 /// The time between SIGTERM and SIGKILL. The worker has no real work to finish.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -49,18 +48,17 @@ pub(crate) struct Process {
     child: Child,
     name: String,
     tree: ProcessTree,
-    guard: Guard,
     output: Arc<Mutex<Output>>,
     readers: JoinSet<()>,
 }
 
 impl Process {
-    pub(crate) async fn start(
+    pub(crate) fn start(
         program: &Program,
+        isolation: Option<&Isolation>,
         stand_in: SocketAddr,
         namespace: &str,
     ) -> Result<Self> {
-        let guard = Guard::new(&program.real_server, stand_in).await;
         let variables =
             environment::of_worker(std::env::vars_os(), &program.real_server, stand_in, namespace);
         let mut command = Command::new(platform::programs::resolve(&program.name));
@@ -70,33 +68,25 @@ impl Process {
         // Some workers end when their input does, so that stays open.
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let name = program.name.to_string_lossy().into_owned();
-        let (mut child, tree) = ProcessTree::spawn(&mut command)
-            .map_err(|cause| Error::Start { program: name.clone(), cause })?;
+        let spawned = match isolation {
+            Some(isolation) => isolation.sandbox.spawn(command),
+            None => ProcessTree::spawn(&mut command),
+        };
+        let (mut child, tree) =
+            spawned.map_err(|cause| Error::Start { program: name.clone(), cause })?;
         let (output, mut readers) = (Arc::default(), JoinSet::new());
         readers.spawn(read(child.stdout.take(), Arc::clone(&output), program.shows_output));
         readers.spawn(read(child.stderr.take(), Arc::clone(&output), program.shows_output));
-        Ok(Self { child, name, tree, guard, output, readers })
+        Ok(Self { child, name, tree, output, readers })
     }
 
-    /// Returns when the worker has ended, or has gone to the real server.
-    pub(crate) async fn supervise(&mut self, stand_in: &StandIn) -> Error {
+    /// Returns when the worker has ended.
+    pub(crate) async fn supervise(&mut self) -> Error {
         // `wait` would close it.
         let _input = self.child.stdin.take();
-        let strays = async {
-            tokio::select! {
-                address = self.guard.connection_of(&self.tree, guard::AT_START) => address,
-                () = stand_in.first_call() => self.guard.connection_of(&self.tree, guard::LATER).await,
-            }
-        };
-        tokio::select! {
-            status = self.child.wait() => match status {
-                Ok(status) => Error::Ended(status),
-                Err(cause) => Error::Start { program: self.name.clone(), cause },
-            },
-            address = strays => {
-                self.tree.kill();
-                Error::ReachedServer(address)
-            }
+        match self.child.wait().await {
+            Ok(status) => Error::Ended(status),
+            Err(cause) => Error::Start { program: self.name.clone(), cause },
         }
     }
 

@@ -54,15 +54,23 @@ async fn check(asked: &ReplayCommand) -> Result<Report> {
     let options = options(asked)?;
     let source = source(asked).await?;
     let bar = if asked.show_worker_output { Bar::hidden() } else { Bar::new() };
-    let show = |progress| match progress {
+    let show = |progress| {
+        match progress {
         Progress::Listening(address) if asked.worker.is_empty() => {
-            remark(&format!("Waiting for a worker with TEMPORAL_ADDRESS={address}\n"));
+            let warning = "Nothing keeps a worker that you start yourself from the real server.";
+            remark(&format!("{warning} Waiting for a worker with TEMPORAL_ADDRESS={address}\n"));
         }
+        Progress::NotIsolated(cause) => bar.aside(|| {
+            remark(&format!(
+                "warning: nothing keeps the worker from the real server ({cause}); if it connects there, it takes real tasks\n"
+            ));
+        }),
         Progress::Runs { done, total, paths } => {
             let note = format!(" runs, {}", text::counted(paths, "path"));
             bar.count("Checking", done.cast_signed(), total.cast_signed(), &note);
         }
         _ => bar.begin("Starting the worker", Total::Unmeasured),
+    }
     };
     let mut signals = StopSignals::watch().map_err(CommandError::Interrupts)?;
     let hangup = crate::stop::hangup().map_err(CommandError::Interrupts)?;
