@@ -37,6 +37,11 @@ def signal(name):
     return {"op": "signal", "name": name}
 
 
+def receive(name, kind="text"):
+    """Waits for a signal whose input is a text or a number, in the SDKs with types. Unlike `signal`, it has no dynamic handler in Java."""
+    return {"op": "receive", "name": name, "kind": kind}
+
+
 def child(name):
     return {"op": "child", "name": name}
 

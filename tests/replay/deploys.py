@@ -39,6 +39,8 @@ OFFICIAL_SDKS = [
     pytest.param("java", marks=[pytest.mark.nightly, pytest.mark.needs("java")]),
 ]
 SDKS = [*OFFICIAL_SDKS, "small"]
+# For tests of which the tier ci has time only for the workers that start fast.
+SLOW_SDKS_AT_NIGHT = [pytest.param(it, marks=pytest.mark.nightly) if it == "typescript" else it for it in SDKS]
 _LACKS = {"python": {"sideEffect"}, "typescript": {"sideEffect"}, "small": {"sideEffect", "onUpdate", "deprecatePatch"}}
 
 
@@ -92,10 +94,10 @@ class Run:
         fields = {"workflow_type": {"name": self.name}, "task_queue": {"name": TASK_QUEUE}, "workflow_task_timeout": TASK_TIMEOUT}
         self.client("StartWorkflowExecution", workflow_id=self.name, request_id=str(uuid.uuid4()), **fields)
 
-    def signal(self, name):
+    def signal(self, name, *inputs):
         """Does nothing to a run that new code has ended."""
         try:
-            self.client("SignalWorkflowExecution", workflow_execution=self.execution, signal_name=name)
+            self.client("SignalWorkflowExecution", workflow_execution=self.execution, signal_name=name, input=payloads(*inputs) if inputs else None)
         except grpc.RpcError as error:
             if error.code() != grpc.StatusCode.NOT_FOUND:
                 raise
@@ -148,7 +150,7 @@ def _held(events):
     return [activity.activity_id for activity in activities if activity.activity_type.name in HELD]
 
 
-def _outcomes(process, runs):
+def outcomes_of(process, runs):
     def settled(run):
         outcome = run.outcome()
         assert outcome, f"{run.name} is still busy"
@@ -158,7 +160,7 @@ def _outcomes(process, runs):
 
 
 def _await_rest(process, runs):
-    assert _outcomes(process, runs) == {run.name: "rests" for run in runs}
+    assert outcomes_of(process, runs) == {run.name: "rests" for run in runs}
 
 
 class Deploy:
@@ -232,14 +234,14 @@ class Deploy:
         for run in self.runs:
             run.signal("wake")
         with self.new.start(self.server.address) as process:
-            outcomes = _outcomes(process, self.runs)
+            outcomes = outcomes_of(process, self.runs)
             resting = [run for run in self.runs if outcomes[run.name] == "rests"]
             for run in resting:
                 run.complete_held_activities()
-            _outcomes(process, resting)
+            outcomes_of(process, resting)
             for run in resting:
                 run.signal("finish")
-            outcomes |= _outcomes(process, resting)
+            outcomes |= outcomes_of(process, resting)
         (self.folder / "outcomes.json").write_text(json.dumps(outcomes, indent=2))
         assert not [name for name, outcome in outcomes.items() if outcome == "rests"]
         return outcomes

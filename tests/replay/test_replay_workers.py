@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from changes import only
 from client import PATIENCE, eventually, payloads
-from deploys import Worker
+from deploys import Worker, blamed
 from own_server import binary
 from scripts import python_workers
 
@@ -69,7 +69,7 @@ def test_a_worker_that_insists_on_tls(deploy):
     assert "uses TLS" in deploy.report(script(CLIENT + code))["error"]
 
 
-def test_a_worker_that_drops_a_recorded_signal(deploy):
+def test_a_worker_that_logs_a_dropped_signal(deploy):
     code = """
 import asyncio, os
 from temporalio import client, worker, workflow
@@ -84,7 +84,8 @@ asyncio.run(main())
 """
     fields = {"workflow_type": {"name": "Waits"}, "task_queue": {"name": "pay"}, "signal_name": "pay", "signal_input": payloads("ten")}
     deploy.server.client("SignalWithStartWorkflowExecution", workflow_id="waits", request_id="1", **fields)
-    assert "dropped a recorded signal" in deploy.report(script(code), "--task-queue", "pay")["error"]
+    without_hook = Worker((sys.executable, "-E", "-c", code), None)
+    assert blamed(deploy.report(without_hook, "--task-queue", "pay")) == {"Waits"}
 
 
 def test_a_worker_in_another_namespace(deploy):

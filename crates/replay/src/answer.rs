@@ -2,6 +2,7 @@
 
 use prost::{Message as _, Name as _};
 use proto::temporal::api::command::v1::{Command, command};
+use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::enums::v1::{CommandType, QueryResultType, WorkflowTaskFailedCause};
 use proto::temporal::api::failure::v1::Failure;
 use sdk_failures::{failure, said};
@@ -17,10 +18,29 @@ pub(crate) enum Reply {
     Query(Box<api::RespondQueryTaskCompletedRequest>),
 }
 
+/// `None` unless the worker has answered a query.
+pub(crate) fn query_result(reply: Reply) -> Option<Payload> {
+    let Reply::Query(request) = reply else { return None };
+    let is_answered = request.completed_type() == QueryResultType::Answered;
+    request.query_result.filter(|_| is_answered)?.payloads.pop()
+}
+
+fn id_of(command: &Command) -> Option<String> {
+    match command.attributes.as_ref()? {
+        command::Attributes::ScheduleActivityTaskCommandAttributes(it) => {
+            Some(it.activity_id.clone())
+        }
+        command::Attributes::StartTimerCommandAttributes(it) => Some(it.timer_id.clone()),
+        _ => None,
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Answer {
     /// The commands that the code issues beyond the history. `None` if the reply does not tell.
     pub(crate) next: Option<Vec<Step>>,
+    /// The id of the first of them, if the reply has that command, and it is an activity or a timer.
+    pub(crate) next_id: Option<String>,
     pub(crate) fault: Option<Fault>,
     /// Where the code waits.
     pub(crate) trace: String,
@@ -84,6 +104,7 @@ impl Answer {
         });
         Self {
             fault: failure.map(|it| Fault::new(it, WorkflowTaskFailedCause::Unspecified, true)),
+            next_id: commands.first().and_then(id_of),
             next: Some(commands.into_iter().map(Step::of_command).collect()),
             ..Self::default()
         }

@@ -13,7 +13,7 @@ use crate::report::{Finding, Report, counted};
 use crate::scan::Scan;
 use crate::source::Source;
 use crate::stand_in::{Queue, StandIn};
-use crate::worker::{Isolation, Process, Program};
+use crate::worker::{Isolation, Process, Program, Witness};
 
 /// A program may start its workers one after another. This is how long the check waits for the next one.
 const NEXT_QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -25,6 +25,7 @@ struct Check<'a> {
     scan: Scan<'a>,
     stand_in: Option<Arc<StandIn>>,
     isolation: Option<Isolation>,
+    witness: Option<Witness>,
     process: Option<Process>,
 }
 
@@ -44,6 +45,7 @@ pub fn check<'a>(
             scan,
             stand_in: None,
             isolation: None,
+            witness: None,
             process: None,
         };
         let result = tokio::select! {
@@ -64,12 +66,13 @@ impl Check<'_> {
         self.stand_in = Some(Arc::clone(&stand_in));
         (self.progress)(Progress::Listening(stand_in.address));
         let Some(program) = &self.options.program else {
-            return replay(self.source, self.options, &self.scan, &stand_in, || {}).await;
+            return replay(self.source, self.options, &self.scan, &stand_in, None, || {}).await;
         };
         self.isolation = self.isolate(program, stand_in.address).await;
         let isolation = self.isolation.as_ref();
+        let witness = &*self.witness.insert(Witness::new(&self.options.allowed_lost_signals));
         let process =
-            Process::start(program, isolation, stand_in.address, &self.options.namespace)?;
+            Process::start(program, isolation, witness, stand_in.address, &self.options.namespace)?;
         let at_first_poll = || {
             if isolation.is_some_and(|isolation| !isolation.has_worker()) {
                 let cause = "it is no descendant of this command, as in a container";
@@ -77,7 +80,7 @@ impl Check<'_> {
             }
         };
         tokio::select! {
-            result = replay(self.source, self.options, &self.scan, &stand_in, at_first_poll) => result,
+            result = replay(self.source, self.options, &self.scan, &stand_in, Some(witness), at_first_poll) => result,
             error = self.process.insert(process).supervise() => Err(error),
         }
     }
@@ -112,16 +115,16 @@ impl Check<'_> {
             report.refused_calls.extend(isolation.refusals());
         }
         if let Some(process) = self.process {
-            let output = process.stop().await;
+            process.stop().await;
+        }
+        if let Some(witness) = &self.witness {
             if error.as_ref().is_some_and(Error::is_about_worker) {
-                report.worker_output = output.last_lines.into();
+                report.worker_output = witness.last_lines();
             }
-            let is_passing = error.is_none() && !report.findings.iter().any(Finding::breaks);
-            match output.dropped_signal {
-                Some(line) if is_passing => error = Some(Error::DroppedSignal(line)),
-                line => report
-                    .not_checked
-                    .extend(line.map(|it| format!("The effect of a dropped signal: {it}"))),
+            // A log that is written late can no longer be assigned to a run.
+            let late = witness.take_dropped_signal(&self.options.allowed_lost_signals);
+            if error.is_none() && !report.findings.iter().any(Finding::breaks) {
+                error = late.map(|(_, line)| Error::DroppedSignal(line));
             }
         }
         if error.is_none() && report.replayed > 0 {
@@ -139,6 +142,7 @@ async fn replay(
     options: &Options,
     scan: &Scan<'_>,
     stand_in: &StandIn,
+    witness: Option<&Witness>,
     at_first_poll: impl FnOnce(),
 ) -> Result<()> {
     let deadline = Instant::now() + options.timeout;
@@ -146,7 +150,7 @@ async fn replay(
     stand_in.first_poll(deadline).await?;
     at_first_poll();
     while let Some(queue) = queues.next(deadline).await? {
-        scan.replay(&queue).await?;
+        scan.replay(&queue, witness).await?;
     }
     for namespace in stand_in.namespaces().into_iter().filter(|it| !queues.is_checked(it)) {
         if queues.done.is_empty() {

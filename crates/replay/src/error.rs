@@ -58,7 +58,7 @@ pub enum Error {
     )]
     NoAnswer { workflow_id: String, timeout: Duration },
     #[error(
-        "the worker has dropped a recorded signal, so its run may wait for ever. If the old code drops it too, exclude the run with --query, or remove its file. It said: {0}"
+        "the worker has dropped a recorded signal, so its run may wait for ever. If the old code drops it too, use --allow-lost-signal. It said: {0}"
     )]
     DroppedSignal(String),
     #[error("a signal has interrupted the check")]

@@ -1,9 +1,13 @@
 //! A run with its events, and the lengths at which they can be cut for a replay.
 
-use proto::temporal::api::common::v1::WorkflowExecution;
+use std::collections::BTreeSet;
+
+use proto::temporal::api::common::v1::{Payloads, WorkflowExecution};
 use proto::temporal::api::enums::v1::{EventType, VersioningBehavior, WorkflowTaskFailedCause};
 use proto::temporal::api::history::v1::history_event::Attributes;
-use proto::temporal::api::history::v1::{HistoryEvent, WorkflowExecutionStartedEventAttributes};
+use proto::temporal::api::history::v1::{
+    HistoryEvent, WorkflowExecutionSignaledEventAttributes, WorkflowExecutionStartedEventAttributes,
+};
 
 use crate::step::{Step, command_of};
 
@@ -17,7 +21,7 @@ pub(crate) enum Malformed {
     Attributes(i64),
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Run {
     pub(crate) execution: WorkflowExecution,
     pub(crate) workflow_type: String,
@@ -124,6 +128,65 @@ impl Run {
         })
     }
 
+    pub(crate) fn signals(
+        &self,
+    ) -> impl Iterator<Item = &WorkflowExecutionSignaledEventAttributes> {
+        self.events.iter().filter_map(|event| match event.attributes.as_ref()? {
+            Attributes::WorkflowExecutionSignaledEventAttributes(it) => Some(it),
+            _ => None,
+        })
+    }
+
+    /// The ids of the events that have begun an activity, a timer, a child or a Nexus operation which has not ended.
+    pub(crate) fn open_commands(&self) -> BTreeSet<i64> {
+        let mut open = BTreeSet::new();
+        for event in &self.events {
+            if let Some(id) = ended_command(event) {
+                open.remove(&id);
+            } else if begins_wait(event) {
+                open.insert(event.event_id);
+            }
+        }
+        open
+    }
+
+    /// The run with only its first events.
+    pub(crate) fn cut(&self, length: usize) -> Self {
+        self.with_events(self.events[..length].to_vec())
+    }
+
+    /// The run with further events, at the time of its last one.
+    pub(crate) fn extended(&self, added: Vec<Attributes>) -> Self {
+        let mut events = self.events.clone();
+        for attributes in added {
+            events.push(event_after(events.last(), attributes));
+        }
+        self.with_events(events)
+    }
+
+    /// The run with another input in each signal of this name.
+    pub(crate) fn with_signal_input(&self, name: &str, input: Option<&Payloads>) -> Self {
+        let mut run = self.clone();
+        for event in &mut run.events {
+            if let Some(Attributes::WorkflowExecutionSignaledEventAttributes(it)) =
+                &mut event.attributes
+                && it.signal_name == name
+            {
+                it.input = input.cloned();
+            }
+        }
+        run
+    }
+
+    pub(crate) fn with_events(&self, events: Vec<HistoryEvent>) -> Self {
+        Self {
+            execution: self.execution.clone(),
+            workflow_type: self.workflow_type.clone(),
+            task_queue: self.task_queue.clone(),
+            events,
+        }
+    }
+
     /// The version to which its last worker has pinned it, as `deployment:build`. `None` if an operator may have moved it.
     pub(crate) fn pinned_version(&self) -> Option<String> {
         let mut last = None;
@@ -141,6 +204,51 @@ impl Run {
         let last = last.filter(|it| it.versioning_behavior() == VersioningBehavior::Pinned)?;
         let version = last.deployment_version.as_ref()?;
         Some(format!("{}:{}", version.deployment_name, version.build_id))
+    }
+}
+
+/// A made-up event. The clock of the code stands still, so that no condition on it comes true.
+pub(crate) fn event_after(last: Option<&HistoryEvent>, attributes: Attributes) -> HistoryEvent {
+    HistoryEvent {
+        event_id: last.map_or(0, |event| event.event_id) + 1,
+        event_time: last.and_then(|event| event.event_time),
+        event_type: attributes.kind().into(),
+        attributes: Some(attributes),
+        ..Default::default()
+    }
+}
+
+fn begins_wait(event: &HistoryEvent) -> bool {
+    matches!(
+        event.event_type(),
+        EventType::ActivityTaskScheduled
+            | EventType::TimerStarted
+            | EventType::StartChildWorkflowExecutionInitiated
+            | EventType::NexusOperationScheduled
+    )
+}
+
+/// The id of the event whose wait this one ends.
+fn ended_command(event: &HistoryEvent) -> Option<i64> {
+    use EventType as Event;
+    let attributes = event.attributes.as_ref()?;
+    match event.event_type() {
+        Event::TimerFired | Event::TimerCanceled => attributes.started_event_id(),
+        Event::ActivityTaskCompleted
+        | Event::ActivityTaskFailed
+        | Event::ActivityTaskTimedOut
+        | Event::ActivityTaskCanceled
+        | Event::NexusOperationCompleted
+        | Event::NexusOperationFailed
+        | Event::NexusOperationTimedOut
+        | Event::NexusOperationCanceled => attributes.scheduled_event_id(),
+        Event::StartChildWorkflowExecutionFailed
+        | Event::ChildWorkflowExecutionCompleted
+        | Event::ChildWorkflowExecutionFailed
+        | Event::ChildWorkflowExecutionCanceled
+        | Event::ChildWorkflowExecutionTimedOut
+        | Event::ChildWorkflowExecutionTerminated => attributes.initiated_event_id(),
+        _ => None,
     }
 }
 

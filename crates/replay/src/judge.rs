@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proto::temporal::api::enums::v1::EventType;
+use proto::temporal::api::failure::v1::Failure;
 use sdk_failures::{Place, failure, said};
 use tokio::sync::Mutex;
 
 use crate::answer::{Answer, Fault};
 use crate::error::Result;
 use crate::history::Run;
+use crate::obstacle::Obstacle;
 use crate::path::PathDigest;
 use crate::probe::{Form, Probe};
 use crate::sentinel::{self, REPLAY};
@@ -34,6 +36,7 @@ pub(crate) struct Difference {
     pub(crate) recorded: Option<Step>,
     pub(crate) now: Option<Step>,
     pub(crate) place: Option<String>,
+    pub(crate) obstacle: Option<Obstacle>,
 }
 
 /// A mismatch that has been located. Other runs have it too, if they begin alike and fail alike.
@@ -73,6 +76,10 @@ impl<'a> Judge<'a> {
         self.is_weak.get()
     }
 
+    pub(crate) fn may_run_local_activities(&self) -> bool {
+        self.form.get() == Form::PlainTask
+    }
+
     pub(crate) async fn judge(&self, run: &Arc<Run>) -> Result<Option<Difference>> {
         let mut ends = run.task_ends();
         let close = run.close();
@@ -81,7 +88,7 @@ impl<'a> Judge<'a> {
             ends.pop();
         }
         let found = self.judge_recorded(run, &ends).await?;
-        if found.as_ref().is_some_and(|found| found.fault.is_some() && !found.may_be_intended) {
+        if found.as_ref().is_some_and(Difference::breaks) {
             return Ok(found);
         }
         match (close, run.with_pending()) {
@@ -207,21 +214,32 @@ impl<'a> Judge<'a> {
         Ok(difference)
     }
 
-    /// Adds the name of an activity or a child, which the core tells only for a decoy.
     async fn with_name(
         &self,
         run: &Arc<Run>,
         length: usize,
         step: Option<&Step>,
     ) -> Result<Option<Step>> {
-        let Some(nameless) = step.filter(|_| self.form.get() == Form::CoreSentinel) else {
-            return Ok(step.cloned());
-        };
-        let name = match self.ask_decoy(run, length, nameless, REPLAY.to_owned()).await? {
-            Some(id) => self.ask_decoy(run, length, nameless, id).await?,
+        let Some(step) = step else { return Ok(None) };
+        Ok(Some(self.identify(run, length, step).await?.0))
+    }
+
+    /// Adds the name and the id of an activity or a child, which the core tells only for a decoy.
+    pub(crate) async fn identify(
+        &self,
+        run: &Arc<Run>,
+        length: usize,
+        step: &Step,
+    ) -> Result<(Step, Option<String>)> {
+        if self.form.get() != Form::CoreSentinel {
+            return Ok((step.clone(), None));
+        }
+        let id = self.ask_decoy(run, length, step, REPLAY.to_owned()).await?;
+        let name = match id.clone() {
+            Some(id) => self.ask_decoy(run, length, step, id).await?,
             None => None,
         };
-        Ok(Some(Step::new(nameless.kind, &name.unwrap_or_default())))
+        Ok((Step::new(step.kind, &name.unwrap_or_default()), id))
     }
 
     /// What the core quotes of its own command.
@@ -238,7 +256,7 @@ impl<'a> Judge<'a> {
         Ok(sentinel::quoted_by_core(&fault.failure.message).map(str::to_owned))
     }
 
-    async fn ask(&self, run: &Arc<Run>, length: usize) -> Result<Answer> {
+    pub(crate) async fn ask(&self, run: &Arc<Run>, length: usize) -> Result<Answer> {
         let form = self.form.get();
         let mut answer = self.probe(run, length, form).await?;
         if form == Form::GoSentinel && answer.fault.as_ref().is_some_and(Fault::is_encoded) {
@@ -263,6 +281,16 @@ impl<'a> Judge<'a> {
 }
 
 impl Difference {
+    pub(crate) fn of_obstacle(obstacle: Obstacle, message: Option<String>) -> Self {
+        let failure = Failure { message: message.unwrap_or_default(), ..Failure::default() };
+        let fault = Fault { failure, ..Fault::default() };
+        Self { fault: Some(fault), obstacle: Some(obstacle), ..Self::default() }
+    }
+
+    pub(crate) fn breaks(&self) -> bool {
+        self.fault.is_some() && !self.may_be_intended
+    }
+
     pub(crate) fn has_same_step(&self) -> bool {
         self.recorded == self.now && self.now.as_ref().is_some_and(Step::has_chosen_id)
     }
@@ -273,6 +301,10 @@ impl Difference {
     }
 
     fn of(fault: Fault) -> Self {
+        if let Some(name) = said::dropped_signal(&fault.failure.message) {
+            let cause = fault.failure.cause.as_ref().map(|it| it.message.clone());
+            return Self::of_obstacle(Obstacle::SignalInput(name.to_owned()), cause);
+        }
         let traces =
             Vec::from_iter(failure::chain(&fault.failure).map(|it| it.stack_trace.as_str()));
         let place =

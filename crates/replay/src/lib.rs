@@ -4,9 +4,10 @@
 //! May use `client` for the public API, `sdk-failures` and `base`. Nothing of the server.
 //!
 //! - `check`: the order of all work. `source`: where histories come from. `worker`: the user's process.
-//! - `path` and `sample`: which runs are replayed. `judge`: the probes of one run. `stand_in`: the calls of the worker.
+//! - `path` and `sample`: which runs are replayed. `stand_in`: the calls of the worker.
+//! - `examiner`: the checks of one run. `judge`: those of its history. `signals`: those of its signals.
 //! - `scan`: the runs of a task queue. `code_search`: the place of a change in the source files.
-//! - `history`, `step`, `probe`, `sentinel`, `answer`, `sdk` and `report` are pure.
+//! - `history`, `step`, `probe`, `sentinel`, `answer`, `sdk`, `obstacle`, `gaps` and `report` are pure.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]
@@ -15,8 +16,11 @@ mod answer;
 mod check;
 mod code_search;
 mod error;
+mod examiner;
+mod gaps;
 mod history;
 mod judge;
+mod obstacle;
 mod options;
 mod path;
 mod probe;
@@ -25,6 +29,7 @@ mod sample;
 mod scan;
 mod sdk;
 mod sentinel;
+mod signals;
 mod source;
 mod stand_in;
 mod step;

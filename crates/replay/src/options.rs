@@ -16,6 +16,8 @@ pub struct Options {
     /// Replays only a few runs of each path.
     pub samples: bool,
     pub allows_local_activities: bool,
+    /// The names of signals that the new code need not take.
+    pub allowed_lost_signals: Vec<String>,
     pub save_to: Option<PathBuf>,
     /// How long the worker may take to poll, and to answer.
     pub timeout: Duration,

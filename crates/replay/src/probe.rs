@@ -8,12 +8,13 @@ use proto::temporal::api::common::v1::WorkflowType;
 use proto::temporal::api::enums::v1::EventType;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::history::v1::{
-    History, HistoryEvent, WorkflowTaskCompletedEventAttributes,
-    WorkflowTaskScheduledEventAttributes, WorkflowTaskStartedEventAttributes,
+    History, HistoryEvent, WorkflowExecutionSignaledEventAttributes,
+    WorkflowTaskCompletedEventAttributes, WorkflowTaskScheduledEventAttributes,
+    WorkflowTaskStartedEventAttributes,
 };
 use proto::temporal::api::query::v1::WorkflowQuery;
 
-use crate::history::{Run, is_of_task};
+use crate::history::{Run, event_after, is_of_task};
 use crate::sentinel::REPLAY;
 use crate::{api, sentinel};
 
@@ -39,18 +40,14 @@ pub(crate) enum Form {
 pub(crate) struct Probe {
     pub(crate) run: Arc<Run>,
     length: usize,
-    form: Form,
+    query: Option<&'static str>,
     /// What follows the run's own events.
     added: Vec<HistoryEvent>,
 }
 
 impl Probe {
     pub(crate) fn new(run: &Arc<Run>, length: usize, form: Form) -> Self {
-        let mut probe = Self { run: Arc::clone(run), length, form, added: Vec::new() };
-        // A completed task is run in replay mode, in which code has no side effects and writes no log.
-        if length > run.recorded() && form != Form::ReplayQuery {
-            probe.complete_task();
-        }
+        let mut probe = Self::in_replay_mode(run, length, form);
         match form {
             Form::CoreSentinel | Form::GoSentinel => probe.end_with_sentinel(),
             Form::UnstartedTask => {
@@ -58,15 +55,50 @@ impl Probe {
                 probe.schedule_task();
             }
             Form::PlainTask => probe.start_task(),
-            Form::ReplayQuery | Form::TraceQuery => {}
+            Form::ReplayQuery => probe.query = Some(REPLAY),
+            Form::TraceQuery => probe.query = Some(sdk_failures::TRACE_QUERY),
+        }
+        probe
+    }
+
+    /// A query after all events. `form` is that of the SDK.
+    pub(crate) fn query(run: &Arc<Run>, form: Form, name: &'static str) -> Self {
+        Self { query: Some(name), ..Self::in_replay_mode(run, run.events.len(), form) }
+    }
+
+    /// The core keeps a run in its cache after a query, and would apply the next probe to that state. This task continues the query's
+    /// history and fails, which evicts the run. Its signal causes an activation first: the core may not report a failure without one.
+    pub(crate) fn eviction(run: &Arc<Run>) -> Self {
+        let mut probe = Self::in_replay_mode(run, run.events.len(), Form::CoreSentinel);
+        let signal_name = REPLAY.to_owned();
+        probe.add(WorkflowExecutionSignaledEventAttributes { signal_name, ..Default::default() });
+        probe.complete_task();
+        probe.end_with_sentinel();
+        probe
+    }
+
+    /// The run as a probe has it, so that commands can follow.
+    pub(crate) fn with_completed_task(run: &Arc<Run>, form: Form) -> Run {
+        let probe = Self::in_replay_mode(run, run.events.len(), form);
+        run.with_events(probe.events().cloned().collect())
+    }
+
+    fn of(run: &Arc<Run>, length: usize) -> Self {
+        Self { run: Arc::clone(run), length, query: None, added: Vec::new() }
+    }
+
+    /// A completed task is run in replay mode, in which code has no side effects and writes no log.
+    fn in_replay_mode(run: &Arc<Run>, length: usize, form: Form) -> Self {
+        let mut probe = Self::of(run, length);
+        if length > run.recorded() && form != Form::ReplayQuery {
+            probe.complete_task();
         }
         probe
     }
 
     /// A probe for the core, with a [`sentinel::decoy`].
     pub(crate) fn with_decoy(run: &Arc<Run>, length: usize, decoy: Attributes) -> Self {
-        let mut probe =
-            Self { run: Arc::clone(run), length, form: Form::CoreSentinel, added: Vec::new() };
+        let mut probe = Self::of(run, length);
         probe.add(decoy);
         probe.end_with_sentinel();
         probe
@@ -74,20 +106,16 @@ impl Probe {
 
     /// The task, without its token and its events.
     pub(crate) fn task(&self) -> api::PollWorkflowTaskQueueResponse {
-        let query = match self.form {
-            Form::ReplayQuery => Some(REPLAY),
-            Form::TraceQuery => Some(sdk_failures::TRACE_QUERY),
-            _ => None,
-        };
         api::PollWorkflowTaskQueueResponse {
             workflow_execution: Some(self.run.execution.clone()),
             workflow_type: Some(WorkflowType { name: self.run.workflow_type.clone() }),
             workflow_execution_task_queue: client::parts::queue(&self.run.task_queue),
             previous_started_event_id: self.replayed_through().unwrap_or(0),
-            started_event_id: if query.is_some() { 0 } else { self.last_id() },
+            started_event_id: if self.query.is_some() { 0 } else { self.last_id() },
             // SDKs report only the failure of a first attempt.
             attempt: 1,
-            query: query
+            query: self
+                .query
                 .map(|name| WorkflowQuery { query_type: name.to_owned(), ..Default::default() }),
             scheduled_time: self.time(),
             started_time: self.time(),
@@ -125,20 +153,13 @@ impl Probe {
         self.events().next_back().map_or(0, |event| event.event_id)
     }
 
-    /// The clock of the code stands still, so that no condition on it comes true.
     fn time(&self) -> Option<proto::Timestamp> {
         self.run.events[..self.length].last()?.event_time
     }
 
     fn add(&mut self, attributes: impl Into<Attributes>) {
-        let attributes = attributes.into();
-        self.added.push(HistoryEvent {
-            event_id: self.last_id() + 1,
-            event_time: self.time(),
-            event_type: attributes.kind().into(),
-            attributes: Some(attributes),
-            ..Default::default()
-        });
+        let event = event_after(self.events().next_back(), attributes.into());
+        self.added.push(event);
     }
 
     /// Returns the id of the event that schedules the task. The run may have one already.

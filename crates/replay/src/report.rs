@@ -8,6 +8,7 @@ use serde::Serialize;
 use crate::answer::Fault;
 use crate::history::Run;
 use crate::judge::Difference;
+use crate::obstacle::Obstacle;
 use crate::sdk::Sdk;
 
 const EXAMPLES_MAX: usize = 3;
@@ -56,7 +57,7 @@ pub struct Report {
 pub enum Effect {
     /// The run closes as failed.
     Fails,
-    /// Its workflow task fails until the code is changed.
+    /// It cannot go on until the code is changed.
     Stops,
     /// It does not break, but takes a step that its history does not have yet.
     Changes,
@@ -103,6 +104,7 @@ enum Reason {
     /// The step has the recorded kind and name. SDKs compare only its id besides these.
     OtherId,
     UnknownType,
+    Obstacle(Obstacle),
     /// With the group of its failure.
     Error(String),
 }
@@ -154,14 +156,8 @@ impl Report {
 impl Finding {
     pub(crate) fn new(run: &Run, difference: Difference, sdk: Sdk) -> Self {
         let fault = difference.fault.as_ref();
-        let reason = match fault {
-            None => Reason::NewStep,
-            Some(_) if difference.may_be_intended => Reason::PendingFailure,
-            Some(fault) if fault.is_mismatch && difference.has_same_step() => Reason::OtherId,
-            Some(fault) if fault.is_mismatch => Reason::Mismatch,
-            Some(fault) if fault.says(said::is_unknown_workflow) => Reason::UnknownType,
-            Some(fault) => Reason::Error(fault.group()),
-        };
+        let reason =
+            difference.obstacle.clone().map_or_else(|| reason(&difference), Reason::Obstacle);
         Self {
             workflow_type: run.workflow_type.clone(),
             effect: fault.filter(|_| !difference.may_be_intended).map_or(Effect::Changes, |it| {
@@ -215,13 +211,14 @@ impl Finding {
     pub(crate) fn summarise(&mut self, total: u64) {
         let bound = if self.is_lower_bound { "At least " } else { "" };
         let total = counted(total, if self.are_closed { "closed run" } else { "open run" });
-        let effect = match self.effect {
+        let effect = match (self.effect, &self.reason) {
             _ if self.are_closed => "would not replay",
-            Effect::Stops if self.is_stuck_already => "would stay stuck",
-            Effect::Stops => "would stop",
-            Effect::Fails => "would fail",
-            Effect::Changes if self.reason == Reason::PendingFailure => "may fail",
-            Effect::Changes => "would not break, but would do something new",
+            (_, Reason::Obstacle(obstacle)) => obstacle.effect(),
+            (Effect::Stops, _) if self.is_stuck_already => "would stay stuck",
+            (Effect::Stops, _) => "would stop",
+            (Effect::Fails, _) => "would fail",
+            (Effect::Changes, Reason::PendingFailure) => "may fail",
+            (Effect::Changes, _) => "would not break, but would do something new",
         };
         let (runs, name, cause) = (number(self.runs), &self.workflow_type, self.cause());
         self.summary = format!("{bound}{runs} of {total} of {name} {effect}: {cause}.");
@@ -233,6 +230,7 @@ impl Finding {
         let now = self.now.as_deref();
         match (&self.reason, &self.recorded) {
             (Reason::UnknownType, _) => "the worker does not have this workflow type".to_owned(),
+            (Reason::Obstacle(obstacle), _) => obstacle.cause(),
             (Reason::PendingFailure, _) => {
                 "the code fails at a pending event, which may be intended and so does not count"
                     .to_owned()
@@ -255,6 +253,17 @@ impl Finding {
     }
 }
 
+fn reason(difference: &Difference) -> Reason {
+    match &difference.fault {
+        None => Reason::NewStep,
+        Some(_) if difference.may_be_intended => Reason::PendingFailure,
+        Some(fault) if fault.is_mismatch && difference.has_same_step() => Reason::OtherId,
+        Some(fault) if fault.is_mismatch => Reason::Mismatch,
+        Some(fault) if fault.says(said::is_unknown_workflow) => Reason::UnknownType,
+        Some(fault) => Reason::Error(fault.group()),
+    }
+}
+
 fn message(fault: &Fault) -> Option<String> {
     if fault.is_encoded() {
         return Some("(encrypted; --show-worker-output shows the worker's log)".to_owned());
@@ -272,6 +281,7 @@ fn remedy(reason: &Reason, difference: &Difference, sdk: Sdk) -> Option<String> 
         _ if difference.fault.as_ref().is_some_and(|fault| fault.says(said::is_blocked)) => {
             "Move the blocking call into an activity. If the code has none, this machine is too busy."
         }
+        Reason::Obstacle(obstacle) => obstacle.remedy(),
         Reason::UnknownType => {
             "Keep the type registered under this name until these runs have closed."
         }

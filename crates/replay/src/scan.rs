@@ -8,6 +8,8 @@ use futures_util::{TryStreamExt as _, stream};
 
 use crate::code_search;
 use crate::error::Result;
+use crate::examiner::Examiner;
+use crate::gaps::Gaps;
 use crate::history::Run;
 use crate::judge::{Difference, Judge};
 use crate::options::{Options, Progress};
@@ -15,10 +17,11 @@ use crate::path::{self, PathDigest};
 use crate::probe::Form;
 use crate::report::{Finding, Report, counted};
 use crate::sample::{GroupId, Sample};
-use crate::source::{Entry, Source, save};
+use crate::signals::Signals;
+use crate::source::{Deployed, Entry, Source, save};
 use crate::stand_in::Queue;
 use crate::step::Step;
-use crate::worker::Program;
+use crate::worker::{Program, Witness};
 
 /// So many runs are read or replayed at a time. More would slow the server's other work down, and trip deadlock detectors.
 const CONCURRENCY: usize = 4;
@@ -28,6 +31,7 @@ pub(crate) struct Scan<'a> {
     options: &'a Options,
     progress: &'a dyn Fn(Progress),
     tally: RefCell<Tally>,
+    gaps: RefCell<Gaps>,
 }
 
 #[derive(Default)]
@@ -54,7 +58,7 @@ impl<'a> Scan<'a> {
         options: &'a Options,
         progress: &'a dyn Fn(Progress),
     ) -> Self {
-        Self { source, options, progress, tally: RefCell::default() }
+        Self { source, options, progress, tally: RefCell::default(), gaps: RefCell::default() }
     }
 
     /// Saves the runs of one task queue, or of all.
@@ -62,15 +66,18 @@ impl<'a> Scan<'a> {
         self.visit_all(queue, None).await
     }
 
-    pub(crate) async fn replay(&self, queue: &Queue) -> Result<()> {
+    pub(crate) async fn replay(&self, queue: &Queue, witness: Option<&Witness>) -> Result<()> {
         let judge = &Judge::new(queue, self.options.allows_local_activities);
+        let deployed = &Deployed::new(self.source.server());
+        let signals = Signals::new(judge, deployed, witness, &self.options.allowed_lost_signals);
+        let examiner = &Examiner { judge, signals, gaps: &self.gaps };
         self.tally.borrow_mut().report.task_queues.push(queue.name.clone());
-        self.visit_all(Some(&queue.name), Some(judge)).await?;
+        self.visit_all(Some(&queue.name), Some(examiner)).await?;
         let oldest = self.tally.borrow_mut().sample.take_oldest();
         let replay_oldest = |(group, execution): (GroupId, _)| async move {
             match self.source.read(&Entry::of_server(execution, None)).await? {
                 Some(loaded) if PathDigest::of(&loaded.run) == group.0 => {
-                    self.judge(&loaded.run, group, judge).await
+                    self.examine(&loaded.run, group, examiner).await
                 }
                 // It has moved on since it was counted.
                 _ => Ok(()),
@@ -94,20 +101,20 @@ impl<'a> Scan<'a> {
         self.tally.borrow().listed == 0
     }
 
-    /// A scan that only saves has no judge.
-    async fn visit_all(&self, queue: Option<&str>, judge: Option<&Judge<'_>>) -> Result<()> {
+    /// A scan that only saves has no examiner.
+    async fn visit_all(&self, queue: Option<&str>, examiner: Option<&Examiner<'_>>) -> Result<()> {
         let (count, entries) = self.source.list(queue).await?;
         self.tally.borrow_mut().expected += count;
         if let Some(name) = queue.filter(|_| count == 0) {
             self.note(format!("The task queue {name}, which has no such runs."));
         }
-        entries.try_for_each_concurrent(CONCURRENCY, |entry| self.visit(entry, judge)).await
+        entries.try_for_each_concurrent(CONCURRENCY, |entry| self.visit(entry, examiner)).await
     }
 
-    async fn visit(&self, entry: Entry, judge: Option<&Judge<'_>>) -> Result<()> {
+    async fn visit(&self, entry: Entry, examiner: Option<&Examiner<'_>>) -> Result<()> {
         self.tally.borrow_mut().listed += 1;
         self.show_progress();
-        if judge.is_some_and(|judge| !judge.queue.serves(entry.pinned_version.as_deref())) {
+        if examiner.is_some_and(|it| !it.judge.queue.serves(entry.pinned_version.as_deref())) {
             self.tally.borrow_mut().report.pinned += 1;
             return Ok(());
         }
@@ -119,8 +126,8 @@ impl<'a> Scan<'a> {
         if !self.tally.borrow().sample.has(path) {
             self.keep(&loaded.run, path)?;
         }
-        match self.count(&loaded.run, path).zip(judge) {
-            Some((group, judge)) => self.judge(&loaded.run, group, judge).await,
+        match self.count(&loaded.run, path).zip(examiner) {
+            Some((group, examiner)) => self.examine(&loaded.run, group, examiner).await,
             None => Ok(()),
         }
     }
@@ -136,10 +143,11 @@ impl<'a> Scan<'a> {
         tally.sample.add(path, shape, &run.execution, takes_all)
     }
 
-    async fn judge(&self, run: &Arc<Run>, group: GroupId, judge: &Judge<'_>) -> Result<()> {
-        let difference = judge.judge(run).await?;
-        let finding = difference
-            .map(|it| Finding::new(run, self.with_place(it, run, judge.queue), judge.queue.sdk));
+    async fn examine(&self, run: &Arc<Run>, group: GroupId, examiner: &Examiner<'_>) -> Result<()> {
+        let difference = examiner.examine(run).await?;
+        let queue = examiner.judge.queue;
+        let finding =
+            difference.map(|it| Finding::new(run, self.with_place(it, run, queue), queue.sdk));
         // The saved history of a path must show what the server's runs show.
         if finding.as_ref().is_some_and(Finding::breaks) {
             self.keep(run, group.0)?;
@@ -185,7 +193,11 @@ impl<'a> Scan<'a> {
             let total = totals.get(&(finding.workflow_type.clone(), finding.are_closed));
             finding.summarise(total.copied().unwrap_or(finding.runs));
         }
-        let skipped = if report.replayed > 0 { report.runs - report.replayed } else { 0 };
+        let skipped = if self.options.samples && report.replayed > 0 {
+            report.runs - report.replayed
+        } else {
+            0
+        };
         report.is_sample = self.options.samples;
         let omissions = [
             (report.pinned, "pinned to another version, which this worker would not get."),
@@ -196,6 +208,7 @@ impl<'a> Scan<'a> {
         for (count, words) in omissions.into_iter().filter(|(count, _)| *count > 0) {
             report.not_checked.push(format!("{} {words}", counted(count, "run")));
         }
+        report.not_checked.extend(self.gaps.into_inner().sentences());
         report
     }
 }

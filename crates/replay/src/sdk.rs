@@ -1,4 +1,4 @@
-//! What differs among SDKs: how each is kept from running local activities, and how its users patch code.
+//! What differs among SDKs: how each is kept from running local activities, what it tells about signals, and how its users patch code.
 
 use crate::probe::Form;
 
@@ -9,11 +9,33 @@ pub(crate) struct Sdk {
     pub(crate) has_traces: bool,
     /// Of its source files.
     pub(crate) extensions: &'static [&'static str],
+    /// Whether workflows usually declare their signal handlers, and so have them from their start.
+    pub(crate) declares_handlers: bool,
+    pub(crate) drops: Drops,
+    /// Whether `worker/sitecustomize.py` is for it.
+    pub(crate) has_hook: bool,
     patch: &'static str,
 }
 
-const UNKNOWN: Sdk =
-    Sdk { form: Form::TraceQuery, has_traces: true, extensions: &[], patch: "a patch" };
+/// What shows that the input of a signal cannot be decoded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Drops {
+    /// The workflow task fails.
+    Fail,
+    Log,
+    /// Go logs nothing during a replay.
+    Silent,
+}
+
+const UNKNOWN: Sdk = Sdk {
+    form: Form::TraceQuery,
+    has_traces: true,
+    extensions: &[],
+    declares_handlers: false,
+    drops: Drops::Silent,
+    has_hook: false,
+    patch: "a patch",
+};
 
 impl Sdk {
     /// `client` is the header `client-name` of the worker's polls.
@@ -22,6 +44,7 @@ impl Sdk {
             "temporal-typescript" => Self {
                 form: Form::CoreSentinel,
                 extensions: &["ts", "mts", "js", "mjs"],
+                drops: Drops::Fail,
                 patch: "`if (patched('my-change'))`",
                 ..UNKNOWN
             },
@@ -29,6 +52,9 @@ impl Sdk {
                 form: Form::CoreSentinel,
                 has_traces: false,
                 extensions: &["py"],
+                declares_handlers: true,
+                drops: Drops::Log,
+                has_hook: true,
                 patch: "`if workflow.patched(\"my-change\"):`",
             },
             "temporal-go" => Self {
@@ -40,11 +66,14 @@ impl Sdk {
             "temporal-java" => Self {
                 form: Form::UnstartedTask,
                 extensions: &["java"],
+                declares_handlers: true,
+                drops: Drops::Log,
                 patch: "`if (Workflow.getVersion(\"my-change\", Workflow.DEFAULT_VERSION, 1) == 1)`",
                 ..UNKNOWN
             },
             sdk_failures::small::NAME => Self {
                 form: Form::ReplayQuery,
+                drops: Drops::Fail,
                 patch: "`if (ctx.patched('my-change'))`",
                 ..UNKNOWN
             },

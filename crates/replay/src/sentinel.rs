@@ -2,7 +2,7 @@
 //! activity. Its message also tells which command the code has issued beyond the history.
 
 use proto::temporal::api::common::v1::{
-    ActivityType, Memo, Payload, SearchAttributes, WorkflowType,
+    ActivityType, Memo, Payload, Payloads, SearchAttributes, WorkflowType,
 };
 use proto::temporal::api::enums::v1::CommandType;
 use proto::temporal::api::history::v1 as event;
@@ -50,6 +50,12 @@ pub(crate) fn events() -> Vec<Attributes> {
         ..Default::default()
     };
     [vec![rejection.into(), memo.into()], vec![attributes.into(); SPARE_SENTINELS]].concat()
+}
+
+/// A value with an encoding that no converter knows.
+pub(crate) fn poison() -> Payloads {
+    let metadata = [("encoding".to_owned(), REPLAY.into())].into();
+    Payloads { payloads: vec![Payload { metadata, ..Payload::default() }] }
 }
 
 pub(crate) fn is_named_in(message: &str) -> bool {

@@ -224,3 +224,8 @@ pub fn awaited_signals(trace: &str) -> Option<Vec<&str>> {
         coroutines.map(|line| line.split_once(" [blocked on ")?.1.strip_suffix(".Receive]:"));
     channels.collect::<Option<Vec<_>>>().filter(|channels| !channels.is_empty())
 }
+
+/// Whether any coroutine in the answer to `__stack_trace` waits on the channel of this signal alone.
+pub fn waits_on_channel(trace: &str, signal: &str) -> bool {
+    trace.contains(&format!(" [blocked on {signal}.Receive]:"))
+}

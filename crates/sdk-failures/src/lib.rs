@@ -28,7 +28,7 @@ mod typescript;
 use std::fmt;
 use std::time::Duration;
 
-pub use self::go::{awaited_signals, reads_signals_late};
+pub use self::go::{awaited_signals, reads_signals_late, waits_on_channel};
 use self::marker::MarkerForm;
 use self::said::{Phrases, first_line};
 

@@ -77,6 +77,15 @@ pub fn is_payload_too_large(message: &str) -> bool {
     has_any(message, TOO_LARGE)
 }
 
+/// The signal that Python or Java has dropped, because its input does not fit the code.
+pub fn dropped_signal(message: &str) -> Option<&str> {
+    let (_, rest) = message.split_once(" deserializing signal input for ")?;
+    let ends = [" at eventId ", " on workflow ", ", dropping the signal"];
+    let (name, _) = ends.iter().find_map(|end| rest.split_once(end))?;
+    // A log in JSON escapes Java's quotes.
+    Some(name.trim_matches(['"', '\\']))
+}
+
 /// That it has no workflow of this type.
 pub fn is_unknown_workflow(message: &str) -> bool {
     // An unknown local activity fails the workflow task with almost the same words.

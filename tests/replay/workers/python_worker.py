@@ -45,6 +45,8 @@ async def perform(operation):
             arrived = asyncio.Event()
             workflow.set_signal_handler(name, arrived.set)
             await arrived.wait()
+        case {"op": "receive", "name": name, "kind": kind}:
+            await receive(name, {"text": str, "number": int}[kind])
         case {"op": "child", "name": name}:
             await workflow.execute_child_workflow(name)
         case {"op": "onUpdate", "name": name, "body": body}:
@@ -65,6 +67,16 @@ async def perform(operation):
             raise ApplicationError("the order is refused")
         case _:
             raise NotImplementedError(operation)
+
+
+async def receive(name, kind):
+    arrived = asyncio.Event()
+
+    def handler(_: kind):
+        arrived.set()
+
+    workflow.set_signal_handler(name, handler)
+    await arrived.wait()
 
 
 class Program:

@@ -20,6 +20,7 @@ const operations = {
   repeat: (ctx, { body, times }) => interpret(ctx, Array(times).fill(body).flat()),
   timer: (ctx, { milliseconds }) => ctx.sleep(milliseconds),
   signal: (ctx, { name }) => ctx.signal(name),
+  receive: (ctx, { name }) => ctx.signal(name),
   child: (ctx, { name }) => ctx.child(name),
   patch: (ctx, { name, old, body }) => interpret(ctx, ctx.patched(name) ? body : old),
   log: () => console.log('the order goes on'),

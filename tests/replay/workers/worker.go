@@ -22,7 +22,7 @@ import (
 )
 
 type operation struct {
-	Op, Name                           string
+	Op, Name, Kind                     string
 	Size, Seconds, Milliseconds, Times int
 	Body, Old                          []operation
 }
@@ -57,6 +57,9 @@ func perform(ctx workflow.Context, o operation) error {
 		return workflow.Sleep(ctx, time.Duration(o.Milliseconds)*time.Millisecond)
 	case "signal":
 		workflow.GetSignalChannel(ctx, o.Name).Receive(ctx, nil)
+	case "receive":
+		input := map[string]any{"text": new(string), "number": new(int)}[o.Kind]
+		workflow.GetSignalChannel(ctx, o.Name).Receive(ctx, input)
 	case "child":
 		return workflow.ExecuteChildWorkflow(ctx, o.Name).Get(ctx, nil)
 	case "onUpdate":

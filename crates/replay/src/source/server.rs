@@ -195,7 +195,10 @@ impl Server {
             .unsigned_abs())
     }
 
-    async fn call<R: proto::Request + Clone + 'static>(&self, request: R) -> Result<R::Response> {
+    pub(super) async fn call<R: proto::Request + Clone + 'static>(
+        &self,
+        request: R,
+    ) -> Result<R::Response> {
         let (until, mut backoff) = (Instant::now() + self.retry_timeout, BACKOFF);
         loop {
             let status = match self.client.call(request.clone()).await {

@@ -1,11 +1,12 @@
 //! The user's worker program as a child process: its start, its output and its end.
 //!
 //! - `environment`: the variables that lead it to the stand-in. `isolation`: keeps it from the real server.
-//! - `output`: what it prints.
+//! - `output`: what it prints. `witness`: what that and a hook in Python reveal.
 
 mod environment;
 mod isolation;
 mod output;
+mod witness;
 
 use std::ffi::OsString;
 use std::net::SocketAddr;
@@ -14,14 +15,14 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::sync::{Mutex, lock};
 use platform::processes::ProcessTree;
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 pub(crate) use self::isolation::Isolation;
-use self::output::{Output, read};
+use self::output::read;
+pub(crate) use self::witness::Witness;
 use crate::error::{Error, Result};
 
 /// The time between SIGTERM and SIGKILL. The worker has no real work to finish.
@@ -48,7 +49,6 @@ pub(crate) struct Process {
     child: Child,
     name: String,
     tree: ProcessTree,
-    output: Arc<Mutex<Output>>,
     readers: JoinSet<()>,
 }
 
@@ -56,6 +56,7 @@ impl Process {
     pub(crate) fn start(
         program: &Program,
         isolation: Option<&Isolation>,
+        witness: &Witness,
         stand_in: SocketAddr,
         namespace: &str,
     ) -> Result<Self> {
@@ -65,6 +66,7 @@ impl Process {
         command.args(&program.arguments).env_clear().envs(variables);
         // On Windows, Python would write to a pipe in a legacy code page.
         command.env("PYTHONIOENCODING", "utf-8");
+        command.envs(witness.python_path().map(|path| ("PYTHONPATH", path)));
         // Some workers end when their input does, so that stays open.
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let name = program.name.to_string_lossy().into_owned();
@@ -74,10 +76,11 @@ impl Process {
         };
         let (mut child, tree) =
             spawned.map_err(|cause| Error::Start { program: name.clone(), cause })?;
-        let (output, mut readers) = (Arc::default(), JoinSet::new());
-        readers.spawn(read(child.stdout.take(), Arc::clone(&output), program.shows_output));
-        readers.spawn(read(child.stderr.take(), Arc::clone(&output), program.shows_output));
-        Ok(Self { child, name, tree, output, readers })
+        let output = &witness.output;
+        let mut readers = JoinSet::new();
+        readers.spawn(read(child.stdout.take(), Arc::clone(output), program.shows_output));
+        readers.spawn(read(child.stderr.take(), Arc::clone(output), program.shows_output));
+        Ok(Self { child, name, tree, readers })
     }
 
     /// Returns when the worker has ended.
@@ -91,13 +94,12 @@ impl Process {
     }
 
     /// Ends all its processes.
-    pub(crate) async fn stop(mut self) -> Output {
+    pub(crate) async fn stop(mut self) {
         self.tree.terminate();
         // The pipes close with the last process.
         let ended = async { while self.readers.join_next().await.is_some() {} };
         let _ = timeout(STOP_TIMEOUT, ended).await;
         drop(self.tree);
         let _ = timeout(STOP_TIMEOUT, self.child.wait()).await;
-        std::mem::take(&mut lock(&self.output))
     }
 }

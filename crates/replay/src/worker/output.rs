@@ -1,24 +1,22 @@
 //! What the worker prints.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::Write as _;
 use std::sync::Arc;
 
 use base::sync::{Mutex, lock};
+use sdk_failures::said;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 
 const LINE_BYTES_MAX: u64 = 2 << 10;
 const LINES_MAX: usize = 20;
-/// Python and Java drop a signal whose input does not fit the code, and say so only in their log.
-const DROPPED_SIGNAL: [&str; 2] =
-    ["Failed deserializing signal input", "Failure deserializing signal input"];
 
 #[derive(Default)]
-pub(crate) struct Output {
+pub(super) struct Output {
     /// Those that the user has not seen.
-    pub(crate) last_lines: VecDeque<String>,
-    /// The first line about one.
-    pub(crate) dropped_signal: Option<String>,
+    pub(super) last_lines: VecDeque<String>,
+    /// The first line about each name.
+    pub(super) dropped_signals: BTreeMap<String, String>,
 }
 
 pub(super) async fn read(
@@ -31,8 +29,8 @@ pub(super) async fn read(
     while let Ok(1..) = (&mut pipe).take(LINE_BYTES_MAX).read_until(b'\n', &mut bytes).await {
         let line = String::from_utf8_lossy(&bytes).trim_end().to_owned();
         let mut output = lock(&output);
-        if DROPPED_SIGNAL.iter().any(|phrase| line.contains(phrase)) {
-            output.dropped_signal.get_or_insert_with(|| line.clone());
+        if let Some(name) = said::dropped_signal(&line) {
+            output.dropped_signals.entry(name.to_owned()).or_insert_with(|| line.clone());
         }
         if is_shown {
             // If nobody reads it, there is nobody to tell.

@@ -103,6 +103,7 @@ fn options(asked: &ReplayCommand) -> Result<Options> {
         task_queues: asked.task_queue.clone(),
         samples: asked.sample,
         allows_local_activities: asked.allow_local_activities,
+        allowed_lost_signals: asked.allow_lost_signal.clone(),
         save_to: asked.save.clone(),
         timeout: asked.timeout,
     })

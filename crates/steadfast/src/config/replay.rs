@@ -67,6 +67,10 @@ pub(crate) struct ReplayCommand {
     #[arg(long, hide_short_help = true)]
     pub allow_local_activities: bool,
 
+    /// Pass also if the new code does not take the signals of this name. Repeatable.
+    #[arg(long, value_name = "NAME", hide_short_help = true)]
+    pub allow_lost_signal: Vec<String>,
+
     #[command(flatten)]
     pub calling: Calling,
 }

@@ -8,6 +8,7 @@ import io.temporal.workflow.Async;
 import io.temporal.workflow.DynamicSignalHandler;
 import io.temporal.workflow.DynamicUpdateHandler;
 import io.temporal.workflow.Promise;
+import io.temporal.workflow.SignalMethod;
 import io.temporal.workflow.Workflow;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -17,10 +18,17 @@ import java.util.stream.IntStream;
 
 /** The code of all workflow types. */
 public class Program {
+  public interface Approve { @SignalMethod void approve(String by); }
+
+  public interface ApproveNumber { @SignalMethod void approve(int by); }
+
+  public interface Approved { @SignalMethod void approved(String by); }
+
+  public interface Finish { @SignalMethod void finish(String by); }
+
   private final Set<String> signals = new HashSet<>();
 
   protected void begin() {
-    Workflow.registerListener((DynamicSignalHandler) (name, arguments) -> signals.add(name));
     interpret(Main.programs.get(Workflow.getInfo().getWorkflowType()));
   }
 
@@ -51,7 +59,8 @@ public class Program {
       case "repeat" -> IntStream.range(0, operation.get("times").asInt()).forEach(round -> interpret(body));
       case "sideEffect" -> Workflow.sideEffect(Double.class, Math::random);
       case "timer" -> Workflow.sleep(operation.get("milliseconds").asInt());
-      case "signal" -> Workflow.await(() -> signals.contains(name));
+      case "signal" -> receive(name, (DynamicSignalHandler) (any, arguments) -> signals.add(any));
+      case "receive" -> receive(name, typedHandler(name, operation.get("kind").asText()));
       case "child" -> Workflow.newUntypedChildWorkflowStub(name).execute(Void.class);
       case "onUpdate" -> onUpdate(body);
       case "patch" -> interpret(Workflow.getVersion(name, Workflow.DEFAULT_VERSION, 1) == 1 ? body : operation.get("old"));
@@ -61,6 +70,21 @@ public class Program {
       case "fail" -> throw ApplicationFailure.newFailure("the order is refused", "Refused");
       default -> throw new UnsupportedOperationException(operation.toString());
     }
+  }
+
+  private void receive(String name, Object handler) {
+    Workflow.registerListener(handler);
+    Workflow.await(() -> signals.contains(name));
+  }
+
+  private Object typedHandler(String name, String kind) {
+    return switch (name + " " + kind) {
+      case "approve text" -> new Approve() { public void approve(String by) { signals.add(name); } };
+      case "approve number" -> new ApproveNumber() { public void approve(int by) { signals.add(name); } };
+      case "approved text" -> new Approved() { public void approved(String by) { signals.add(name); } };
+      case "finish text" -> new Finish() { public void finish(String by) { signals.add(name); } };
+      default -> throw new UnsupportedOperationException(name + " " + kind);
+    };
   }
 
   private void parallel(JsonNode body) {

@@ -9,6 +9,8 @@ const operations = {
   repeat: ({ body, times }) => interpret(Array(times).fill(body).flat()),
   timer: ({ milliseconds }) => workflow.sleep(milliseconds),
   signal: ({ name }) => new Promise((resolve) => workflow.setHandler(workflow.defineSignal(name), resolve)),
+  receive: (operation) => operations.signal(operation),
+  onAnySignal: () => workflow.setDefaultSignalHandler(() => {}),
   child: ({ name }) => workflow.executeChild(name),
   onUpdate: ({ name, body }) => workflow.setHandler(workflow.defineUpdate(name), () => interpret(body)),
   patch: ({ name, old, body }) => interpret(workflow.patched(name) ? body : old),
