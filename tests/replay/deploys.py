@@ -6,6 +6,7 @@ The workers read TEMPORAL_ADDRESS, TEMPORAL_NAMESPACE, TASK_QUEUE and these vari
     EFFECTS                 a file, to which each activity, local activity and step appends its name
     CODEC                   `1` encodes payloads with a random nonce; `failures` also encodes the messages and stacks of failures
     FAIL_ON_NONDETERMINISM  `1` fails the workflow instead of its task
+    WITHOUT_ACTIVITY        an activity that a worker in JavaScript lacks
 """
 
 import json

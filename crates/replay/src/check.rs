@@ -2,7 +2,6 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use tokio::time::Instant;
@@ -12,11 +11,8 @@ use crate::options::{Options, Progress};
 use crate::report::{Finding, Report, counted};
 use crate::scan::Scan;
 use crate::source::Source;
-use crate::stand_in::{Queue, StandIn};
+use crate::stand_in::{NEXT_QUEUE_TIMEOUT, Queue, StandIn};
 use crate::worker::{Isolation, Process, Program, Witness};
-
-/// A program may start its workers one after another. This is how long the check waits for the next one.
-const NEXT_QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
 struct Check<'a> {
     source: &'a Source,
@@ -128,7 +124,7 @@ impl Check<'_> {
             }
         }
         if error.is_none() && report.replayed > 0 {
-            let limits = "Code that no run has reached or that follows a new local activity, and the arguments of activities.";
+            let limits = "Code that no run has reached or that follows a new local activity, and the arguments that it passes to activities.";
             report.not_checked.push(limits.to_owned());
         }
         report.error = error.map(|error| error.to_string());
@@ -150,7 +146,7 @@ async fn replay(
     stand_in.first_poll(deadline).await?;
     at_first_poll();
     while let Some(queue) = queues.next(deadline).await? {
-        scan.replay(&queue, witness).await?;
+        scan.replay(stand_in, &queue, witness).await?;
     }
     for namespace in stand_in.namespaces().into_iter().filter(|it| !queues.is_checked(it)) {
         if queues.done.is_empty() {

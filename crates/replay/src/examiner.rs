@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
+use crate::activities::Activities;
 use crate::error::Result;
 use crate::gaps::Gaps;
 use crate::history::Run;
@@ -14,6 +15,7 @@ use crate::signals::Signals;
 pub(crate) struct Examiner<'a> {
     pub(crate) judge: &'a Judge<'a>,
     pub(crate) signals: Signals<'a>,
+    pub(crate) activities: Activities<'a>,
     pub(crate) gaps: &'a RefCell<Gaps>,
 }
 
@@ -29,11 +31,12 @@ impl Examiner<'_> {
         if run.is_closed() || difference.as_ref().is_some_and(Difference::breaks) {
             return Ok(difference);
         }
-        let fits = self.signals.check(run).await?;
+        let mut fits = self.signals.check(run).await?;
         if let Some(turn) = turn {
             // What the worker has dropped since was made up.
             self.signals.logged(run, &turn).await?;
         }
+        fits.extend(self.activities.check(run).await?);
         Ok(self.first_obstacle(fits).or(difference))
     }
 

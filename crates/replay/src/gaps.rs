@@ -13,6 +13,10 @@ pub(crate) enum Gap {
     BufferedSignal,
     LoggedDrop,
     SilentDrop,
+    OtherWorker,
+    NoBarrier,
+    OmittedInput,
+    ArgumentCount,
 }
 
 impl Gap {
@@ -29,6 +33,14 @@ impl Gap {
             }
             Self::SilentDrop => {
                 "The inputs of signals, which this SDK drops silently if they do not fit"
+            }
+            Self::OtherWorker => "Pending activities that are left to other workers",
+            Self::NoBarrier => {
+                "Pending activities that this worker cannot try without running them"
+            }
+            Self::OmittedInput => "Pending activities in histories over 4 MiB",
+            Self::ArgumentCount => {
+                "The number of arguments of pending activities, because Python has not loaded the command's hook"
             }
         }
     }

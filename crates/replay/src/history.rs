@@ -6,7 +6,8 @@ use proto::temporal::api::common::v1::{Payloads, WorkflowExecution};
 use proto::temporal::api::enums::v1::{EventType, VersioningBehavior, WorkflowTaskFailedCause};
 use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::history::v1::{
-    HistoryEvent, WorkflowExecutionSignaledEventAttributes, WorkflowExecutionStartedEventAttributes,
+    ActivityTaskScheduledEventAttributes, HistoryEvent, WorkflowExecutionSignaledEventAttributes,
+    WorkflowExecutionStartedEventAttributes,
 };
 
 use crate::step::{Step, command_of};
@@ -148,6 +149,24 @@ impl Run {
             }
         }
         open
+    }
+
+    pub(crate) fn pending_activities(&self) -> Vec<&ActivityTaskScheduledEventAttributes> {
+        let mut open = self.open_commands();
+        // The server does not retry an activity that the code has canceled.
+        for event in &self.events {
+            if let Some(Attributes::ActivityTaskCancelRequestedEventAttributes(it)) =
+                &event.attributes
+            {
+                open.remove(&it.scheduled_event_id);
+            }
+        }
+        let events = self.events.iter().filter(|event| open.contains(&event.event_id));
+        let activities = events.filter_map(|event| match event.attributes.as_ref()? {
+            Attributes::ActivityTaskScheduledEventAttributes(it) => Some(it),
+            _ => None,
+        });
+        activities.collect()
     }
 
     /// The run with only its first events.

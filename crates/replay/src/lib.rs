@@ -5,13 +5,14 @@
 //!
 //! - `check`: the order of all work. `source`: where histories come from. `worker`: the user's process.
 //! - `path` and `sample`: which runs are replayed. `stand_in`: the calls of the worker.
-//! - `examiner`: the checks of one run. `judge`: those of its history. `signals`: those of its signals.
+//! - `examiner`: the checks of one run. `judge`: those of its history. `signals` and `activities`: what it waits for.
 //! - `scan`: the runs of a task queue. `code_search`: the place of a change in the source files.
 //! - `history`, `step`, `probe`, `sentinel`, `answer`, `sdk`, `obstacle`, `gaps` and `report` are pure.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]
 
+mod activities;
 mod answer;
 mod check;
 mod code_search;

@@ -10,6 +10,8 @@ pub(crate) enum Obstacle {
     /// Nothing is known about the deployed code.
     NoHandler(String),
     SignalInput(String),
+    NoActivity(String),
+    ActivityInput(String),
 }
 
 /// The result for one signal or activity.
@@ -22,7 +24,12 @@ pub(crate) enum Fit {
 
 impl Obstacle {
     pub(crate) fn effect(&self) -> &'static str {
-        "would lose a signal"
+        match self {
+            Self::HandlerRemoved(_) | Self::NoHandler(_) | Self::SignalInput(_) => {
+                "would lose a signal"
+            }
+            Self::NoActivity(_) | Self::ActivityInput(_) => "would not get past a pending activity",
+        }
     }
 
     pub(crate) fn cause(&self) -> String {
@@ -32,6 +39,8 @@ impl Obstacle {
             }
             Self::NoHandler(name) => format!("the new code has no handler for `{name}`"),
             Self::SignalInput(name) => format!("the new code cannot decode the input of `{name}`"),
+            Self::NoActivity(name) => format!("the worker does not have the activity `{name}`"),
+            Self::ActivityInput(name) => format!("`{name}` cannot take its recorded arguments"),
         }
     }
 
@@ -43,6 +52,12 @@ impl Obstacle {
             }
             Self::SignalInput(_) => {
                 "Accept the recorded input, such as by a default for a new field. If the deployed code drops it too, use --allow-lost-signal."
+            }
+            Self::NoActivity(_) => {
+                "Keep the activity registered under this name until these calls have ended."
+            }
+            Self::ActivityInput(_) => {
+                "Accept the recorded arguments, such as by a default for a new field or parameter."
             }
         }
     }

@@ -5,7 +5,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use futures_util::{TryStreamExt as _, stream};
+use tokio::time::Instant;
 
+use crate::activities::Activities;
 use crate::code_search;
 use crate::error::Result;
 use crate::examiner::Examiner;
@@ -19,7 +21,7 @@ use crate::report::{Finding, Report, counted};
 use crate::sample::{GroupId, Sample};
 use crate::signals::Signals;
 use crate::source::{Deployed, Entry, Source, save};
-use crate::stand_in::Queue;
+use crate::stand_in::{NEXT_QUEUE_TIMEOUT, Queue, StandIn};
 use crate::step::Step;
 use crate::worker::{Program, Witness};
 
@@ -66,11 +68,18 @@ impl<'a> Scan<'a> {
         self.visit_all(queue, None).await
     }
 
-    pub(crate) async fn replay(&self, queue: &Queue, witness: Option<&Witness>) -> Result<()> {
+    pub(crate) async fn replay(
+        &self,
+        stand_in: &StandIn,
+        queue: &Queue,
+        witness: Option<&Witness>,
+    ) -> Result<()> {
         let judge = &Judge::new(queue, self.options.allows_local_activities);
         let deployed = &Deployed::new(self.source.server());
         let signals = Signals::new(judge, deployed, witness, &self.options.allowed_lost_signals);
-        let examiner = &Examiner { judge, signals, gaps: &self.gaps };
+        let deadline = Instant::now() + NEXT_QUEUE_TIMEOUT;
+        let activities = Activities::new(stand_in, queue, deployed, witness, deadline);
+        let examiner = &Examiner { judge, signals, activities, gaps: &self.gaps };
         self.tally.borrow_mut().report.task_queues.push(queue.name.clone());
         self.visit_all(Some(&queue.name), Some(examiner)).await?;
         let oldest = self.tally.borrow_mut().sample.take_oldest();

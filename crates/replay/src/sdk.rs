@@ -1,4 +1,4 @@
-//! What differs among SDKs: how each is kept from running local activities, what it tells about signals, and how its users patch code.
+//! What differs among SDKs: how each is kept from running local activities, what it tells about signals and activities, and how its users patch code.
 
 use crate::probe::Form;
 
@@ -12,9 +12,21 @@ pub(crate) struct Sdk {
     /// Whether workflows usually declare their signal handlers, and so have them from their start.
     pub(crate) declares_handlers: bool,
     pub(crate) drops: Drops,
+    /// `None` if no task makes it look for an activity without calling it.
+    pub(crate) barrier: Option<Barrier>,
     /// Whether `worker/sitecustomize.py` is for it.
     pub(crate) has_hook: bool,
     patch: &'static str,
+}
+
+/// The part of an activity task at which a worker gives up, after it has found the activity.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Barrier {
+    Input,
+    /// The input, unless the user's converter accepts anything.
+    ConvertedInput,
+    /// The details of the last heartbeat, which Python decodes after the arguments.
+    Heartbeat,
 }
 
 /// What shows that the input of a signal cannot be decoded.
@@ -33,6 +45,7 @@ const UNKNOWN: Sdk = Sdk {
     extensions: &[],
     declares_handlers: false,
     drops: Drops::Silent,
+    barrier: None,
     has_hook: false,
     patch: "a patch",
 };
@@ -44,6 +57,7 @@ impl Sdk {
             "temporal-typescript" => Self {
                 form: Form::CoreSentinel,
                 extensions: &["ts", "mts", "js", "mjs"],
+                barrier: Some(Barrier::ConvertedInput),
                 drops: Drops::Fail,
                 patch: "`if (patched('my-change'))`",
                 ..UNKNOWN
@@ -54,6 +68,7 @@ impl Sdk {
                 extensions: &["py"],
                 declares_handlers: true,
                 drops: Drops::Log,
+                barrier: Some(Barrier::Heartbeat),
                 has_hook: true,
                 patch: "`if workflow.patched(\"my-change\"):`",
             },
@@ -73,6 +88,7 @@ impl Sdk {
             },
             sdk_failures::small::NAME => Self {
                 form: Form::ReplayQuery,
+                barrier: Some(Barrier::Input),
                 drops: Drops::Fail,
                 patch: "`if (ctx.patched('my-change'))`",
                 ..UNKNOWN

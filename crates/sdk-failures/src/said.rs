@@ -97,6 +97,16 @@ pub fn is_unknown_activity(message: &str) -> bool {
     says(message, |phrases| phrases.unknown_activity)
 }
 
+/// That Python cannot call an activity with its recorded arguments. The second phrase is from the hook of `steadfast replay`.
+pub fn is_unfit_activity_input(message: &str) -> bool {
+    has_any(message, &["Failed decoding arguments", "the arguments do not fit the activity"])
+}
+
+/// That TypeScript cannot decode the details of an activity's last heartbeat.
+pub fn is_undecodable_heartbeat(message: &str) -> bool {
+    message.contains("Failed to parse heartbeat details")
+}
+
 /// The event that the replayed code did not expect.
 pub fn mismatched_event(message: &str) -> Option<i64> {
     let mut marks = ALL.iter().flat_map(|sdk| sdk.phrases.before_event_id);

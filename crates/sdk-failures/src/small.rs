@@ -30,6 +30,7 @@ pub(crate) const SDK: Sdk = Sdk {
             " is now child \"",
         ],
         unknown_workflow: &["the worker has no workflow \""],
+        unknown_activity: &["the worker has no activity \""],
         ..Phrases::NONE
     },
     ..USUAL

@@ -1,9 +1,11 @@
 //! Asks the real server about the workers that are deployed. They know what no history says about the old code.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use proto::temporal::api::common::v1::Payload;
+use proto::temporal::api::enums::v1::TaskQueueType;
 use proto::temporal::api::query::v1::WorkflowQuery;
 use tokio::time::timeout;
 
@@ -18,11 +20,13 @@ pub(crate) struct Deployed<'a> {
     server: Option<&'a Server>,
     /// `Some(false)` if a query has timed out before any was answered. No more are sent then.
     answers: Cell<Option<bool>>,
+    /// By the task queue of the activities.
+    activity_workers: RefCell<HashMap<String, bool>>,
 }
 
 impl<'a> Deployed<'a> {
     pub(crate) fn new(server: Option<&'a Server>) -> Self {
-        Self { server, answers: Cell::default() }
+        Self { server, answers: Cell::default(), activity_workers: RefCell::default() }
     }
 
     /// `None` without an answer, and if the run has moved on since it was read.
@@ -42,6 +46,31 @@ impl<'a> Deployed<'a> {
         self.answers.set(Some(true));
         (history_length(server, run).await? == run.events.last()?.event_id).then_some(payload)
     }
+
+    /// Whether a worker takes activities from one task queue, and is none of those that take the workflow tasks of the other.
+    pub(crate) async fn has_activity_worker(&self, of_activities: &str, of_runs: &str) -> bool {
+        let Some(server) = self.server else { return false };
+        if let Some(known) = self.activity_workers.borrow().get(of_activities) {
+            return *known;
+        }
+        let activity_workers = pollers(server, of_activities, TaskQueueType::Activity).await;
+        let workflow_workers = pollers(server, of_runs, TaskQueueType::Workflow).await;
+        let has_one =
+            activity_workers.zip(workflow_workers).is_some_and(|(all, own)| !all.is_subset(&own));
+        self.activity_workers.borrow_mut().insert(of_activities.to_owned(), has_one);
+        has_one
+    }
+}
+
+/// The identities of the workers that have polled lately.
+async fn pollers(server: &Server, queue: &str, kind: TaskQueueType) -> Option<BTreeSet<String>> {
+    let request = api::DescribeTaskQueueRequest {
+        namespace: server.namespace.name.clone(),
+        task_queue: client::parts::queue(queue),
+        task_queue_type: kind.into(),
+        ..Default::default()
+    };
+    Some(server.call(request).await.ok()?.pollers.into_iter().map(|it| it.identity).collect())
 }
 
 async fn history_length(server: &Server, run: &Run) -> Option<i64> {

@@ -250,7 +250,7 @@ fn events_in(
     }
     for event in &mut history.events {
         if let Some(Attributes::ActivityTaskScheduledEventAttributes(it)) = &mut event.attributes {
-            it.input = None;
+            it.input.iter_mut().for_each(|input| input.payloads.clear());
         }
     }
     // Each payload refers to the buffer of its whole page, so only a copy frees that.

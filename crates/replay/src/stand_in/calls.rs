@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use super::grpc::{decode, encode};
-use super::{Queue, StandIn};
+use super::{ActivityQueue, Queue, StandIn};
 use crate::answer::Reply;
 use crate::api;
 use crate::sdk::Sdk;
@@ -40,7 +40,17 @@ impl StandIn {
             "PollWorkflowTaskQueue" => {
                 encode(&self.poll(decode(request)?, client).await.unwrap_or_default())
             }
-            "PollActivityTaskQueue" | "PollNexusTaskQueue" => {
+            "PollActivityTaskQueue" => {
+                encode(&self.poll_activity(decode(request)?, client).await.unwrap_or_default())
+            }
+            "RespondActivityTaskFailed" => {
+                let request: api::RespondActivityTaskFailedRequest = decode(request)?;
+                for queue in &self.seen.borrow().activity_queues {
+                    queue.reply(&request.task_token, request.failure.as_ref());
+                }
+                Ok(Bytes::new())
+            }
+            "PollNexusTaskQueue" => {
                 self.end_of_poll().await;
                 Ok(Bytes::new())
             }
@@ -100,6 +110,28 @@ impl StandIn {
             return None;
         }
         Some(known)
+    }
+
+    /// A second SDK on a queue gets nothing, because it could run the activity of the first one's probe.
+    async fn poll_activity(
+        &self,
+        request: api::PollActivityTaskQueueRequest,
+        client: &str,
+    ) -> Option<api::PollActivityTaskQueueResponse> {
+        let sdk = Sdk::of(client);
+        let name = request.task_queue?.name;
+        self.seen.send_if_modified(|seen| {
+            let is_new = seen.activity_queue(&request.namespace, &name).is_none();
+            let queue =
+                || ActivityQueue::new(request.namespace.clone(), name.clone(), sdk, self.timeout);
+            seen.activity_queues.extend(is_new.then(queue).map(Arc::new));
+            is_new
+        });
+        let queue = self.seen.borrow().activity_queue(&request.namespace, &name)?;
+        tokio::select! {
+            task = queue.next_task(), if queue.sdk == sdk => task,
+            () = self.end_of_poll() => None,
+        }
     }
 
     async fn end_of_poll(&self) {

@@ -1,8 +1,9 @@
 //! The stand-in: a server on loopback that gives a worker probes, and nothing else.
 //!
 //! - `grpc`: connections and frames. `calls`: what each call gets. `writes`: what those get that would change something.
-//! - `queue`: probes on their way to the worker and back.
+//! - `queue` and `activity_queue`: probes on their way to the worker and back.
 
+mod activity_queue;
 mod calls;
 mod grpc;
 mod queue;
@@ -19,11 +20,15 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
+pub(crate) use self::activity_queue::ActivityQueue;
 pub(crate) use self::queue::Queue;
 use self::queue::Tasks;
 use crate::api;
 use crate::error::{Error, Result};
 use crate::source::Server;
+
+/// A program may start its workers one after another. This is how long the check waits for the next one.
+pub(crate) const NEXT_QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) struct StandIn {
     pub(crate) address: SocketAddr,
@@ -41,10 +46,17 @@ struct Seen {
     has_tls: bool,
     is_over: bool,
     queues: Vec<Arc<Queue>>,
+    activity_queues: Vec<Arc<ActivityQueue>>,
     shared_queues: BTreeSet<String>,
     refused_calls: BTreeSet<String>,
     /// Those that the worker believes to have created, by their ids.
     schedules: BTreeMap<String, api::DescribeScheduleResponse>,
+}
+
+impl Seen {
+    fn activity_queue(&self, namespace: &str, name: &str) -> Option<Arc<ActivityQueue>> {
+        self.activity_queues.iter().find(|it| it.namespace == namespace && it.name == name).cloned()
+    }
 }
 
 impl StandIn {
@@ -85,6 +97,18 @@ impl StandIn {
         deadline: Instant,
     ) -> Option<Arc<Queue>> {
         let find = |seen: &Seen| seen.queues.iter().find(|queue| is_wanted(queue)).cloned();
+        let _ = timeout_at(deadline, self.until(|seen| find(seen).is_some())).await;
+        find(&self.seen.borrow())
+    }
+
+    /// Waits until a worker polls this task queue for activities.
+    pub(crate) async fn activity_queue(
+        &self,
+        namespace: &str,
+        name: &str,
+        deadline: Instant,
+    ) -> Option<Arc<ActivityQueue>> {
+        let find = |seen: &Seen| seen.activity_queue(namespace, name);
         let _ = timeout_at(deadline, self.until(|seen| find(seen).is_some())).await;
         find(&self.seen.borrow())
     }

@@ -1,11 +1,13 @@
-"""Makes Temporal's Python SDK tell `steadfast replay` what it otherwise only logs. Python imports this file at its start."""
+"""Makes Temporal's Python SDK tell `steadfast replay` about dropped signals and unfit arguments. Python imports this file at its start."""
 
 import importlib.machinery
 import importlib.util
+import inspect
 import json
 import os
 import sys
 import threading
+import traceback
 from types import ModuleType
 from typing import Any
 
@@ -43,9 +45,32 @@ def fail_at_dropped_signals(module: Any) -> None:
     module._WorkflowInstanceImpl.activate = activate_or_fail
 
 
+def check_argument_counts(module: Any) -> None:
+    """A probe fails before the call of its activity. The SDK logs that while the frame with the function and its arguments exists."""
+    warn = module.logger.warning
+
+    def bind_and_warn(*arguments: Any, **options: Any) -> None:
+        for frame, _ in traceback.walk_tb(sys.exc_info()[2]):
+            if frame.f_globals.get("__name__") == "temporalio.worker._activity" and {"activity_def", "args"} <= set(frame.f_locals):
+                bind(frame.f_locals["activity_def"].fn, frame.f_locals["args"])
+        warn(*arguments, **options)
+
+    module.logger.warning = bind_and_warn
+
+
+def bind(function: Any, arguments: Any) -> None:
+    # A decorator may supply arguments, so only its own signature counts.
+    signature = inspect.signature(function, follow_wrapped=False)
+    try:
+        signature.bind(*arguments)
+    except TypeError as error:
+        raise TypeError(f"the arguments do not fit the activity: {error}") from None
+
+
 def patch() -> None:
     try:
         fail_at_dropped_signals(sys.modules["temporalio.worker._workflow_instance"])
+        check_argument_counts(sys.modules["temporalio.activity"])
         open(os.path.join(FOLDER, "hooked"), "w").close()
     except (AttributeError, KeyError, OSError):
         # Without that file, the report says what is not checked.
