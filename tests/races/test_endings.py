@@ -1,6 +1,6 @@
 """Each way to end a workflow meets a busy chain of runs. The chain must end, and a client that follows its result must hear how."""
 
-from contextlib import suppress
+import asyncio
 
 import pytest
 from disturbances import BY_NAME, ENDINGS, NO_CACHE, STALLS_IN_A_CHAIN, against
@@ -12,7 +12,6 @@ from temporalio.client import WorkflowFailureError
 from temporalio.common import WorkflowIDConflictPolicy
 from temporalio.exceptions import (
     CancelledError,
-    ChildWorkflowError,
     TerminatedError,
     WorkflowAlreadyStartedError,
 )
@@ -33,13 +32,13 @@ class Parent:
         met = BY_NAME[disturbance]
         options = {"id": child_id, "task_queue": queue, "parent_close_policy": policy, **met.start_options}
         child = await workflow.start_child_workflow(Entity.run, args=[met.ending, []], **options)
+        ended = asyncio.gather(child, return_exceptions=True)
         self.has_child = True
         await workflow.wait_condition(lambda: self.order)
         if self.order == "continue as new":
             workflow.continue_as_new(args=[None, queue, disturbance, policy])
         child.cancel()
-        with suppress(ChildWorkflowError):
-            await child
+        await ended
 
     @workflow.update
     async def wait_for_child(self):
