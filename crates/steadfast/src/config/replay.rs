@@ -32,7 +32,7 @@ pub(crate) struct ReplayCommand {
     pub sample: bool,
 
     /// Deprecated: each run is replayed by default.
-    #[arg(long, hide = true)]
+    #[arg(long, hide_short_help = true)]
     pub all: bool,
 
     /// Only the runs that match this list filter.
