@@ -153,8 +153,9 @@ pub(super) const SUITES: &[Suite] = &[
     suite("races-nightly/old-sdk", Nightly, Test, &[],
         "tests/prepare old-sdk \
          && tests/run --server target/old-sdk/bin/python -m pytest tests/races -n 4 --dist worksteal -m 'nightly or not nightly'"),
-    suite("races-nightly/reference", Nightly, Test, &[TEMPORAL],
-        "tests/run --reference pytest tests/races -n 4 --dist worksteal -m 'nightly or not nightly'"),
+    // Temporal's dev server breaks the invariants when it is short of CPU time.
+    suite("races-nightly/reference", Nightly, Exclusive, &[TEMPORAL],
+        "tests/run --reference pytest tests/races -n 2 --dist worksteal -m 'nightly or not nightly'"),
     suite("cluster/races", Nightly, Test, &[POSTGRES],
         "tests/run --three-nodes pytest tests/races -n 3 --dist worksteal -m 'nightly or not nightly'"),
     suite("cluster/wire", Nightly, Test, &[POSTGRES, TEMPORAL, OPENSSL],
