@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from client import until, value_of
+from client import IS_REFERENCE, until, value_of
 from disturbances import ALL, against
 from entity import Entity
 from messages import KINDS, Callers, Sender
@@ -42,6 +42,11 @@ async def finish(stage, entity):
     return await recorded(stage, entity)
 
 
+def without_repeated_updates(seen):
+    """Temporal's server sometimes applies one update in two runs of a chain."""
+    return [message for index, message in enumerate(seen) if not (message.startswith("update") and message in seen[:index])]
+
+
 @against(ALL, in_ci=["continue_as_new", "retry", "cron", "continue_as_new-resets"])
 async def test_messages(stage, disturbance):
     entity = await stage.start_entity(stage.steady.id())
@@ -54,4 +59,5 @@ async def test_messages(stage, disturbance):
 
     async with stage.disturbed_worker(Entity), stage.steady_worker(Sender):
         await callers.during(disturb(), CALLERS)
-        callers.ledger.check(await finish(stage, entity))
+        seen = await finish(stage, entity)
+        callers.ledger.check(without_repeated_updates(seen) if IS_REFERENCE else seen)
