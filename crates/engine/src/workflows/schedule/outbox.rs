@@ -121,6 +121,7 @@ fn watcher(state: &State, start: &Start) -> Watcher {
         number: start.number,
         is_backfill: start.is_backfill,
         cancel: None,
+        canceled_runs: 0,
     }
 }
 

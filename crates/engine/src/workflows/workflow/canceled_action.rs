@@ -8,8 +8,20 @@ use super::step::{Extras, Step};
 use crate::machine::{StopAction, Watcher};
 
 /// The request by which a schedule has canceled the chain of this run.
-pub(crate) fn cancel_of(state: &State) -> Option<&StopAction> {
+fn cancel_of(state: &State) -> Option<&StopAction> {
     state.core.start.watcher.as_ref()?.cancel.as_deref()
+}
+
+/// How many earlier runs have had the schedule's request. `None` without a request.
+pub(crate) fn canceled_runs(state: &State) -> Option<u32> {
+    let watcher = state.core.start.watcher.as_ref()?;
+    watcher.cancel.as_ref().map(|_| watcher.canceled_runs)
+}
+
+/// The watcher of the run that continues this one's chain.
+pub(crate) fn next_watcher(state: &State) -> Option<Watcher> {
+    let canceled_runs = canceled_runs(state).map_or(0, |runs| runs.saturating_add(1));
+    state.core.start.watcher.clone().map(|watcher| Watcher { canceled_runs, ..watcher })
 }
 
 /// Records the request that a new run has inherited. It does not end the run's delay: a workflow that answers each request with
@@ -31,5 +43,5 @@ pub(crate) fn watcher_after_reset(base: &State, current: Option<&State>) -> Opti
         current.is_open() && current.first_execution_run_id() == base.first_execution_run_id()
     });
     let cancel = open.and_then(cancel_of).cloned().map(Box::new);
-    base.core.start.watcher.clone().map(|watcher| Watcher { cancel, ..watcher })
+    base.core.start.watcher.clone().map(|watcher| Watcher { cancel, canceled_runs: 0, ..watcher })
 }

@@ -85,16 +85,16 @@ pub(crate) fn next_cron(step: &mut Step<'_>) -> Option<Next> {
 fn pause_min(step: &Step<'_>) -> Duration {
     let core = &step.state.core;
     let seen = core.previous_started_event_id > 0 || core.workflow_task_problem.is_some();
-    let spacing = if seen { step.env.limits.chain_interval_min } else { doubled_spacing(step) };
-    spacing.saturating_sub(step.time().since(step.state.execution_time()))
+    let retries = u32::try_from(core.start.attributes.attempt - 1).unwrap_or(0);
+    doubled_pause(step, if seen { 0 } else { retries })
 }
 
-/// The time between the runs of a chain, doubled for each retry so far.
-fn doubled_spacing(step: &Step<'_>) -> Duration {
+/// What is left of the time between two runs of a chain, if that time has doubled so often.
+fn doubled_pause(step: &Step<'_>, doublings: u32) -> Duration {
     const SPACING_MAX: Duration = Duration::from_secs(60);
     let spacing = step.env.limits.chain_interval_min;
-    let doublings = u32::try_from(step.state.core.start.attributes.attempt - 1).unwrap_or(0);
-    retry::doubled(spacing, doublings, SPACING_MAX.max(spacing))
+    let spacing = retry::doubled(spacing, doublings, SPACING_MAX.max(spacing));
+    spacing.saturating_sub(step.time().since(step.state.execution_time()))
 }
 
 /// Retries if the workflow's policy allows it. Otherwise the cron's next run follows, if there is one.
@@ -106,7 +106,8 @@ pub(crate) fn next_after_failure(
     let attempt = retry::Attempt {
         policy: start.retry_policy.as_ref(),
         attempt: start.attempt,
-        cancel_requested: false,
+        // Code that turns each cancellation into a failure would otherwise be retried for ever.
+        cancel_requested: canceled_action::canceled_runs(step.state) > Some(0),
         expires_at_ns: step.state.core.execution_deadline.map(|at| at.0),
     };
     let decision = retry::decide_workflow(attempt, pause_min(step), failure, step.time().0);
@@ -264,9 +265,10 @@ fn open_run(
     inherited: Inherited,
     known: Known,
 ) {
-    if canceled_action::cancel_of(step.state).is_some() {
-        // The schedule's next action waits for this run, which only has to clean up.
-        next.backoff = next.backoff.min(doubled_spacing(step));
+    if let Some(runs) = canceled_action::canceled_runs(step.state) {
+        // The schedule's next action waits for this run, which only has to clean up. But a request ends each sleep of the
+        // workflow, so code that ignores it must be slowed down.
+        next.backoff = doubled_pause(step, runs);
     }
     base.versioning_override = None;
     inherited.put_into(&mut base, step.env.routing);
@@ -317,7 +319,7 @@ fn open_run(
         earlier_starts: start.earlier_starts.clone(),
         cron_start: known.cron_start,
         cron: carry_over::to_successor(step, &attributes),
-        watcher: start.watcher.clone(),
+        watcher: canceled_action::next_watcher(step.state),
         attributes,
     };
     let (run, ()) = open::open(opening, step.now, step.env, |step| {

@@ -104,6 +104,7 @@ impl Foreign {
             number,
             is_backfill: false,
             cancel: None,
+            canceled_runs: 0,
         };
         all.into_iter().map(|(number, id)| (id.to_owned(), watcher(number))).collect()
     }

@@ -23,6 +23,7 @@ impl Script {
                 number,
                 is_backfill: false,
                 cancel: None,
+                canceled_runs: 0,
             },
             request,
         };
