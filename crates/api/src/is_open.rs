@@ -86,7 +86,7 @@ impl Frontend {
         let is_open = match self.node.shards.read_outline(namespace, kind, id, None, extract).await
         {
             // It does not exist.
-            Err(CallError::Rejected(_)) => false,
+            Err(error) if error.is_final() => false,
             read => read?,
         };
         let is_draining = self.node.functions.drain.is_draining_for(namespace.id, id);

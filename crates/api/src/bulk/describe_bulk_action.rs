@@ -1,7 +1,6 @@
 use engine::execution::{Execution, Kind};
 use engine::workflows::batch::State;
 use proto::steadfast::api::v1 as own;
-use rpc::error::CallError;
 
 use crate::{Call, WireError};
 
@@ -12,9 +11,7 @@ pub(crate) async fn handle(
     let (shards, id) = (&frontend.node.shards, request.job_id);
     match shards.read_execution(&namespace, Kind::BatchOperation, id, None, extract).await {
         Ok(Some(described)) => Ok(described),
-        Ok(None) | Err(CallError::Rejected(_)) => {
-            Err(WireError::not_found("there is no bulk action with this job_id"))
-        }
-        Err(error) => Err(error.into()),
+        Err(error) if !error.is_final() => Err(error.into()),
+        Ok(None) | Err(_) => Err(WireError::not_found("there is no bulk action with this job_id")),
     }
 }

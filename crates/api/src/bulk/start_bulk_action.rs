@@ -10,7 +10,6 @@ use engine::workflows::batch::{BULK_TYPE, Bulk, Job, Progress, Snapshot};
 use node::peers::BULK_LEVEL;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::BulkAction;
-use rpc::error::CallError;
 use tonic::Code;
 
 use super::calls::Calls;
@@ -68,7 +67,7 @@ async fn is_repeat(
     let shards = &frontend.node.shards;
     let job = match shards.read_execution(namespace, Kind::BatchOperation, id, None, extract).await
     {
-        Err(CallError::Rejected(_)) => return Ok(false),
+        Err(error) if error.is_final() => return Ok(false),
         found => found?,
     };
     match job.as_ref().and_then(|job| job.bulk.as_ref()) {
