@@ -70,6 +70,15 @@ def test_python_checks_names_and_arguments(deploy_of, server):
     ]
     assert "Pending activities that are left to other workers: 1 `elsewhere`." in report["notChecked"]
 
+    # Only the program that the deploy replaces has polled that queue.
+    for kind in ("Workflow", "Activity"):
+        queue = {"name": "orders" if kind == "Workflow" else "mail"}
+        description = {"task_queue": queue, "task_queue_type": f"TASK_QUEUE_TYPE_{kind.upper()}"}
+        server.client.future(f"Poll{kind}TaskQueue", task_queue=queue, identity="old")
+        eventually(lambda it=description: "old" in [poller.identity for poller in server.client("DescribeTaskQueue", **it).pollers])
+    report = deploy.report(new, "--query", "WorkflowType = 'elsewhere'")
+    assert summaries(report) == ["1 of 1 open run of elsewhere would not get past a pending activity: the worker does not have the activity `elsewhere`."]
+
 
 LENIENT = """
 from temporalio.converter import DataConverter, DefaultPayloadConverter

@@ -51,6 +51,8 @@ def test_it_blames_the_signals_that_a_deploy_loses(deploy_of, sdk):
     assert_a_deploy_leaves_waiting(deploy, lost)
     assert blamed(beside_old) == lost
     assert "1 of 1 open run of Renamed would lose a signal: the deployed code has a handler for `approve`, and the new code has none." in summaries(beside_old)
+    unread = [note for note in beside_old["notChecked"] if "the deployed code has not read" in note]
+    assert len(unread) == (sdk not in ("python", "java"))
     # Without the old code, a stray signal looks like one whose handler is gone.
     assert blamed(alone) == lost | {"Stray"}
 

@@ -11,6 +11,7 @@ const NAMES_MAX: usize = 100;
 pub(crate) enum Gap {
     HiddenHandlers,
     BufferedSignal,
+    UnreadSignal,
     LoggedDrop,
     SilentDrop,
     OtherWorker,
@@ -27,6 +28,9 @@ impl Gap {
             }
             Self::BufferedSignal => {
                 "Signals that the new code has not read yet, but may read later (a running worker with the deployed code would tell)"
+            }
+            Self::UnreadSignal => {
+                "Signals that the deployed code has not read yet, and that the new code may never read"
             }
             Self::LoggedDrop => {
                 "The inputs of signals, unless the worker prints its SDK's errors, and this command has started it"

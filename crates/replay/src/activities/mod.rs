@@ -4,7 +4,6 @@ mod probe;
 
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use proto::temporal::api::history::v1::ActivityTaskScheduledEventAttributes;
 use tokio::time::Instant;
@@ -15,7 +14,7 @@ use crate::gaps::Gap;
 use crate::history::Run;
 use crate::obstacle::{Fit, Obstacle};
 use crate::sdk::Barrier;
-use crate::source::Deployed;
+use crate::source::{ActivityWorkers, Deployed};
 use crate::stand_in::{ActivityQueue, Queue, StandIn};
 use crate::worker::Witness;
 
@@ -59,8 +58,18 @@ impl<'a> Activities<'a> {
         activity: &ActivityTaskScheduledEventAttributes,
         name: &str,
     ) -> Result<Fit> {
-        let Some(queue) = self.queue_of(activity).await else {
-            return Ok(Fit::Unknown(Gap::OtherWorker));
+        let queue_name = activity.task_queue.as_ref().map_or("", |queue| &queue.name);
+        let workers = || self.deployed.activity_workers(queue_name, &self.queue.name);
+        let polled = self.stand_in.activity_queue(&self.queue.namespace, queue_name, self.deadline);
+        let Some(queue) = polled.await else {
+            return Ok(match workers().await {
+                ActivityWorkers::ThisProgram => {
+                    Fit::No(Obstacle::NoActivity(name.to_owned()), None)
+                }
+                ActivityWorkers::Others | ActivityWorkers::Unknown => {
+                    Fit::Unknown(Gap::OtherWorker)
+                }
+            });
         };
         let Some(barrier) = queue.sdk.barrier else { return Ok(Fit::Unknown(Gap::NoBarrier)) };
         if let Some(gap) = probe::omission(activity, barrier) {
@@ -72,22 +81,12 @@ impl<'a> Activities<'a> {
         }
         let lacks_hook = queue.sdk.has_hook && !self.witness.is_some_and(Witness::is_hooked);
         Ok(match probe::fit(name, &queue.send(task).await?, barrier) {
-            Fit::No(Obstacle::NoActivity(_), _)
-                if self.deployed.has_activity_worker(&queue.name, &self.queue.name).await =>
-            {
+            Fit::No(Obstacle::NoActivity(_), _) if workers().await == ActivityWorkers::Others => {
                 Fit::Unknown(Gap::OtherWorker)
             }
             Fit::Yes if lacks_hook => Fit::Unknown(Gap::ArgumentCount),
             fit => fit,
         })
-    }
-
-    async fn queue_of(
-        &self,
-        activity: &ActivityTaskScheduledEventAttributes,
-    ) -> Option<Arc<ActivityQueue>> {
-        let name = &activity.task_queue.as_ref()?.name;
-        self.stand_in.activity_queue(&self.queue.namespace, name, self.deadline).await
     }
 
     async fn passes_canary(

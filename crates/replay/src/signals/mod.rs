@@ -123,7 +123,8 @@ impl<'a> Signals<'a> {
         let sdk = self.judge.queue.sdk;
         let deployed = self.deployed.query(run, METADATA_QUERY).await;
         let was_handled = deployed.and_then(|it| Handlers::read(&it, sdk)).map(|it| it.take(name));
-        if was_handled == Some(false) {
+        // In the other SDKs, the deployed code may only set its handler later.
+        if was_handled == Some(false) && sdk.declares_handlers {
             return Ok(Fit::Yes);
         }
         let outlook = self.outlook(seen, signal).await?;
@@ -131,6 +132,7 @@ impl<'a> Signals<'a> {
         let is_abandoned = was_delivered && outlook == Outlook::Never;
         Ok(match outlook {
             Outlook::Taken => Fit::Yes,
+            _ if was_handled == Some(false) => Fit::Unknown(Gap::UnreadSignal),
             _ if was_handled.is_some() => Fit::No(Obstacle::HandlerRemoved(name.clone()), None),
             _ if sdk.declares_handlers || is_abandoned => {
                 Fit::No(Obstacle::NoHandler(name.clone()), None)

@@ -13,7 +13,16 @@ use super::Server;
 use crate::api;
 use crate::history::Run;
 
-const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ActivityWorkers {
+    /// Only processes that also take the workflow tasks, and that the deploy therefore replaces.
+    ThisProgram,
+    Others,
+    /// None has polled lately, or the server does not say.
+    Unknown,
+}
 
 /// The deployed workers of one task queue. A check of files has none.
 pub(crate) struct Deployed<'a> {
@@ -21,7 +30,7 @@ pub(crate) struct Deployed<'a> {
     /// `Some(false)` if a query has timed out before any was answered. No more are sent then.
     answers: Cell<Option<bool>>,
     /// By the task queue of the activities.
-    activity_workers: RefCell<HashMap<String, bool>>,
+    activity_workers: RefCell<HashMap<String, ActivityWorkers>>,
 }
 
 impl<'a> Deployed<'a> {
@@ -47,18 +56,25 @@ impl<'a> Deployed<'a> {
         (history_length(server, run).await? == run.events.last()?.event_id).then_some(payload)
     }
 
-    /// Whether a worker takes activities from one task queue, and is none of those that take the workflow tasks of the other.
-    pub(crate) async fn has_activity_worker(&self, of_activities: &str, of_runs: &str) -> bool {
-        let Some(server) = self.server else { return false };
+    /// Who takes the activities of one task queue, compared with those who take the workflow tasks of the other.
+    pub(crate) async fn activity_workers(
+        &self,
+        of_activities: &str,
+        of_runs: &str,
+    ) -> ActivityWorkers {
+        let Some(server) = self.server else { return ActivityWorkers::Unknown };
         if let Some(known) = self.activity_workers.borrow().get(of_activities) {
             return *known;
         }
         let activity_workers = pollers(server, of_activities, TaskQueueType::Activity).await;
         let workflow_workers = pollers(server, of_runs, TaskQueueType::Workflow).await;
-        let has_one =
-            activity_workers.zip(workflow_workers).is_some_and(|(all, own)| !all.is_subset(&own));
-        self.activity_workers.borrow_mut().insert(of_activities.to_owned(), has_one);
-        has_one
+        let workers = match activity_workers.zip(workflow_workers) {
+            Some((all, own)) if !all.is_subset(&own) => ActivityWorkers::Others,
+            Some((all, _)) if !all.is_empty() => ActivityWorkers::ThisProgram,
+            _ => ActivityWorkers::Unknown,
+        };
+        self.activity_workers.borrow_mut().insert(of_activities.to_owned(), workers);
+        workers
     }
 }
 

@@ -12,7 +12,7 @@ use futures_util::stream::{self, LocalBoxStream};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use tokio::sync::SemaphorePermit;
 
-pub(crate) use self::deployed::Deployed;
+pub(crate) use self::deployed::{ActivityWorkers, Deployed};
 pub use self::files::Files;
 pub(crate) use self::files::save;
 pub use self::server::{Selection, Server};

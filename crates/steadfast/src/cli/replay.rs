@@ -54,24 +54,7 @@ async fn check(asked: &ReplayCommand) -> Result<Report> {
     let options = options(asked)?;
     let source = source(asked).await?;
     let bar = if asked.show_worker_output { Bar::hidden() } else { Bar::new() };
-    let show = |progress| {
-        match progress {
-        Progress::Listening(address) if asked.worker.is_empty() => {
-            let warning = "Nothing keeps a worker that you start yourself from the real server.";
-            remark(&format!("{warning} Waiting for a worker with TEMPORAL_ADDRESS={address}\n"));
-        }
-        Progress::NotIsolated(cause) => bar.aside(|| {
-            remark(&format!(
-                "warning: nothing keeps the worker from the real server ({cause}); if it connects there, it takes real tasks\n"
-            ));
-        }),
-        Progress::Runs { done, total, paths } => {
-            let note = format!(" runs, {}", text::counted(paths, "path"));
-            bar.count("Checking", done.cast_signed(), total.cast_signed(), &note);
-        }
-        _ => bar.begin("Starting the worker", Total::Unmeasured),
-    }
-    };
+    let show = |progress| show_progress(&bar, asked, progress);
     let mut signals = StopSignals::watch().map_err(CommandError::Interrupts)?;
     let hangup = crate::stop::hangup().map_err(CommandError::Interrupts)?;
     let interrupt = async {
@@ -81,6 +64,25 @@ async fn check(asked: &ReplayCommand) -> Result<Report> {
         }
     };
     Ok(replay::check(&source, &options, &show, Box::pin(interrupt)).await)
+}
+
+fn show_progress(bar: &Bar, asked: &ReplayCommand, progress: Progress) {
+    match progress {
+        Progress::Listening(address) if asked.worker.is_empty() => {
+            let warning = "Nothing keeps a worker that you start yourself from the real server.";
+            remark(&format!("{warning} Waiting for a worker with TEMPORAL_ADDRESS={address}\n"));
+        }
+        Progress::NotIsolated(cause) => {
+            let warning = format!("nothing keeps the worker from the real server ({cause})");
+            let result = "if it connects there, it takes real tasks";
+            bar.aside(|| remark(&format!("warning: {warning}; {result}\n")));
+        }
+        Progress::Runs { done, total, paths } => {
+            let note = format!(" runs, {}", text::counted(paths, "path"));
+            bar.count("Checking", done.cast_signed(), total.cast_signed(), &note);
+        }
+        _ => bar.begin("Starting the worker", Total::Unmeasured),
+    }
 }
 
 fn options(asked: &ReplayCommand) -> Result<Options> {
