@@ -1,10 +1,14 @@
 """Messages that meet a run which is about to end, but whose workflow stays open."""
 
+from contextlib import suppress
+
 import commands as c
+import grpc
 import pytest
 import updates as u
 from client import refused, seconds, values_of
 from scene import reset
+from windows import Window
 
 RETRIED = {"retry_policy": {"initial_interval": seconds(1), "maximum_attempts": 2}}
 ENDINGS = {
@@ -55,14 +59,27 @@ def test_a_signal_from_a_workflow_fails_if_the_closing_task_ends_the_chain(w, w2
     assert signals(w) == ["early"]
 
 
-@pytest.mark.parametrize("end", ["fails", "times out", "asks for another task"])
+@pytest.mark.parametrize("end", ["fails", "asks for another task"])
 def test_a_run_is_closing_only_during_one_task(w, end):
-    task = closing_task(w, **({"workflow_task_timeout": seconds(3)} if end == "times out" else {}))
+    task = closing_task(w)
     if end == "fails":
         w.fail_task(task)
-    elif end == "asks for another task":
+    else:
         w.complete(task, force_create_new_workflow_task=True)
     w.poll()
+    w.signal("late")
+
+
+def test_a_run_is_not_closing_after_that_task_has_timed_out(w, short):
+    w.start(workflow_task_timeout=seconds(short))
+    with Window(short):
+        first = w.poll()
+        w.signal("early")
+        with suppress(grpc.RpcError):
+            w.complete(first, c.complete())
+    w.wait_for("WorkflowTaskFailed")
+    w.poll()
+    assert w.poll().attempt == 2
     w.signal("late")
 
 
