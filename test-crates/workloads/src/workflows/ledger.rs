@@ -216,6 +216,31 @@ pub(super) fn digest(event: &HistoryEvent) -> u64 {
     hasher.finish()
 }
 
+/// What the server has acknowledged for one entity.
+#[derive(Debug)]
+pub(super) struct Entity {
+    pub(super) ending: Ending,
+    pub(super) signals: Vec<String>,
+    pub(super) updates: Vec<String>,
+    /// The last run that a reset has opened.
+    pub(super) reset_to: Option<String>,
+}
+
+/// How the runs of an entity end or stall.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Ending {
+    ContinueAsNew,
+    Retry,
+    Cron,
+    Reset,
+    Pause,
+}
+
+impl Ending {
+    pub(super) const ALL: [Self; 5] =
+        [Self::ContinueAsNew, Self::Retry, Self::Cron, Self::Reset, Self::Pause];
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -245,29 +270,4 @@ mod tests {
             [1]
         );
     }
-}
-
-/// What the server has acknowledged for one entity.
-#[derive(Debug)]
-pub(super) struct Entity {
-    pub(super) ending: Ending,
-    pub(super) signals: Vec<String>,
-    pub(super) updates: Vec<String>,
-    /// The last run that a reset has opened.
-    pub(super) reset_to: Option<String>,
-}
-
-/// How the runs of an entity end or stall.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Ending {
-    ContinueAsNew,
-    Retry,
-    Cron,
-    Reset,
-    Pause,
-}
-
-impl Ending {
-    pub(super) const ALL: [Self; 5] =
-        [Self::ContinueAsNew, Self::Retry, Self::Cron, Self::Reset, Self::Pause];
 }
