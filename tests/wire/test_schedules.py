@@ -514,6 +514,19 @@ def test_cancel_other_follows_the_chain(schedule, w, ending):
     schedule.when_counts(action_count=2)
 
 
+@pytest.mark.ours
+def test_an_action_that_fails_at_each_cancel_request_is_retried_once(schedule, w):
+    schedule.create(policies=nothing("CANCEL_OTHER"), retry_policy={"maximum_attempts": 0})
+    schedule.trigger()
+    w.step(c.timer())
+    schedule.when_counts(action_count=1)
+    time_passes(schedule)
+    schedule.trigger()
+    w.step(c.fail())
+    w.step(c.fail())
+    schedule.when_counts(action_count=2)
+
+
 def test_terminate_other(schedule, w):
     schedule.create(policies=nothing("TERMINATE_OTHER"))
     schedule.trigger()

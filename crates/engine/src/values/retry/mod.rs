@@ -229,7 +229,7 @@ pub struct Attempt<'a> {
     pub policy: Option<&'a RetryPolicy>,
     /// The attempt that failed, counted from 1.
     pub attempt: i32,
-    /// Whether the activity was asked to cancel. Always false for a workflow.
+    /// Whether a cancel request rules out a retry.
     pub cancel_requested: bool,
     /// The time after which there are no attempts: an activity's schedule-to-close, a workflow's execution timeout. In
     /// nanoseconds since the epoch; `None` means no limit.
@@ -275,6 +275,9 @@ pub fn decide_workflow(
     failure: &Failure,
     now_ns: i64,
 ) -> Decision {
+    if attempt.policy.is_some() && attempt.cancel_requested {
+        return Decision::NoRetry(RetryState::CancelRequested);
+    }
     decide(attempt, pause_min, failure, now_ns, |policy| {
         next_interval(policy, attempt.attempt, next_retry_delay(failure))
     })
