@@ -111,7 +111,7 @@ fn note_of(id: &str, schedule: &Foreign) -> Note {
     let warning = (unknown > 0).then(|| {
         format!(
             "schedule {id:?}: buffered actions are not taken over ({unknown}), because Temporal does not show their times; \
-             a trigger or a backfill repeats them"
+             after the move, delete the schedule there, which may still start them, and trigger or backfill them here"
         )
     });
     Note {

@@ -66,7 +66,7 @@ fn done_until(info: &ScheduleInfo, read_at: Timestamp) -> Timestamp {
     taken.chain(changed).fold(seen.min(before_next), Timestamp::max)
 }
 
-/// The due times among the `waiting` actions. The buffer is a queue, so they are those since the latest action. If there are more
+/// The due times among the `waiting` actions. The buffer is a queue, so they are those since the latest action or update. If there are more
 /// of these than the buffer has, some were dropped or fell into a pause, and nothing says which.
 fn buffered(
     times: &Times<'_>,
@@ -85,7 +85,8 @@ fn buffered(
             (recent.map(|action| time(action.schedule_time)).max(), waiting + 1)
         }
     };
-    let due = times.after(since.unwrap_or(times.created));
+    // Earlier times may have come from another spec.
+    let due = times.after(since.unwrap_or(times.created).max(time(info.update_time)));
     let due = Vec::from_iter(due.take_while(|start| start.actual_time <= done_until.0).take(most));
     if due.len() <= waiting { due } else { Vec::new() }
 }

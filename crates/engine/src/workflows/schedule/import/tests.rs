@@ -121,3 +121,12 @@ fn the_buffer_has_the_due_times_since_the_latest_action() {
         assert_eq!((found.unknown, found.processed_to), (unknown, at(501)), "{policy:?} {size}");
     }
 }
+
+#[test]
+fn no_time_before_an_update_is_derived_from_the_present_spec() {
+    let info = info(&[(at(0), at(0))], at(600), 5);
+    let info = ScheduleInfo { update_time: Some(at(350).to_proto()), ..info };
+    let found = Handover::of(&schedule(0, Overlap::BufferAll), &info, SEED, at(501));
+    let times = Vec::from_iter(found.buffered.iter().map(|start| Timestamp(start.nominal_time)));
+    assert_eq!((times, found.unknown), (vec![at(400), at(500)], 3));
+}
