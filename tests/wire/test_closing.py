@@ -130,3 +130,13 @@ def test_an_update_fails_if_a_reset_leaves_it_out(w):
     u.complete(w, task, u.accept(task, "u1"))
     reset(w, 4, reset_reapply_exclude_types=["RESET_REAPPLY_EXCLUDE_TYPE_UPDATE"])
     assert "completed before the Update" in waiting.result().outcome.failure.message
+
+
+@pytest.mark.ours
+@pytest.mark.parametrize("chain", [RETRIED, {"cron_schedule": "@every 1s"}], ids=["retry", "cron"])
+def test_a_cancel_request_outlasts_the_timeout_of_its_run(w, chain, short):
+    with Window(short):
+        w.start(workflow_run_timeout=seconds(short), **chain)
+        w.cancel()
+    timed_out = w.wait_for("WorkflowExecutionTimedOut").workflow_execution_timed_out_event_attributes
+    w.wait_for("WorkflowExecutionCancelRequested", run_id=timed_out.new_execution_run_id)

@@ -7,19 +7,22 @@ use proto::temporal::api::command::v1::ContinueAsNewWorkflowExecutionCommandAttr
 use proto::temporal::api::common::v1::{Callback, Payloads};
 use proto::temporal::api::enums::v1::{
     ContinueAsNewInitiator as Initiator, ContinueAsNewVersioningBehavior as ContinuedBehavior,
-    RetryState,
+    RetryState, WorkflowExecutionStatus,
 };
 use proto::temporal::api::failure::v1::Failure;
-use proto::temporal::api::history::v1::WorkflowExecutionStartedEventAttributes;
+use proto::temporal::api::history::v1::{
+    WorkflowExecutionCancelRequestedEventAttributes, WorkflowExecutionStartedEventAttributes,
+};
 use proto::temporal::api::workflow::v1::ResetPoints;
 use uuid::Uuid;
 
 use super::cron::carry_over;
 use super::open::Opening;
 use super::record::TakenUpdate;
-use super::step::Step;
+use super::step::{Extras, Step};
 use super::{canceled_action, open, taken_requests, time_skipping, versioning};
 use crate::machine::Inherited;
+use crate::machine::failure::SERVER_IDENTITY;
 use crate::values::cron::Cron;
 use crate::values::retry;
 use crate::values::steady_time::until_wall_shows;
@@ -322,9 +325,27 @@ fn open_run(
         watcher: canceled_action::next_watcher(step.state),
         attributes,
     };
+    let core = &step.state.core;
+    let owes_cancel = core.cancel_requested && core.status == WorkflowExecutionStatus::TimedOut;
     let (run, ()) = open::open(opening, step.now, step.env, |step| {
         canceled_action::repeat_cancel(step);
+        if owes_cancel && !step.state.core.cancel_requested {
+            return repeat_unanswered_cancel(step);
+        }
         step.ensure_workflow_task();
     });
     step.successor = Some(Box::new(run));
+}
+
+/// A run that has timed out has not answered its cancel request, so the next one gets it. As each request, it ends a delay.
+fn repeat_unanswered_cancel(step: &mut Step<'_>) {
+    let event = WorkflowExecutionCancelRequestedEventAttributes {
+        cause: "the previous run has timed out after a cancel request".to_owned(),
+        identity: SERVER_IDENTITY.to_owned(),
+        ..WorkflowExecutionCancelRequestedEventAttributes::default()
+    };
+    step.external(event, Extras::default());
+    if step.state.core.workflow_task.is_none() {
+        step.schedule_workflow_task();
+    }
 }
