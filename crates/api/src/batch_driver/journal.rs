@@ -83,7 +83,7 @@ impl Journal {
     /// Records changes in one step, and waits as long as the store is unavailable. Returns false if the operation has ended.
     pub(super) async fn record(&self, changes: Vec<ChangeKind>) -> bool {
         while let Err(error) = self.step(Input::Report(changes.clone())).await {
-            if matches!(error, CallError::Rejected(_)) {
+            if error.is_final() {
                 return false;
             }
             tracing::warn!(%error, "the progress of a batch operation is not recorded yet");

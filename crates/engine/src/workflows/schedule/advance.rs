@@ -119,7 +119,7 @@ fn request_start(step: &mut Step<'_>, number: u64, allow_all: bool) -> bool {
 
 /// Cancels or terminates the running actions. An action whose start is not answered yet is stopped after the answer.
 ///
-/// Each new start repeats a cancel request, because an earlier version may have given it to one run of the chain alone.
+/// Each new start repeats a cancel request, because a stored action may have a request that only one run of its chain has got.
 fn stop_running(step: &mut Step<'_>, terminate: bool) {
     let is_new = |change: &Change| matches!(change.kind, Some(ChangeKind::Buffered(_)));
     let is_repeated = step.changes().iter().any(is_new) && step.state.core.outbox.is_empty();

@@ -1,10 +1,10 @@
 //! A schedule waits for the end of its action's whole chain. So its cancel request, unlike a client's, stays in the [`Watcher`] that
 //! each run hands to the next one.
 
-use proto::temporal::api::history::v1::WorkflowExecutionCancelRequestedEventAttributes;
-
+use super::client::request_cancel;
+use super::input::RequestCancel;
 use super::state::State;
-use super::step::{Extras, Step};
+use super::step::Step;
 use crate::machine::{StopAction, Watcher};
 
 /// The request by which a schedule has canceled the chain of this run.
@@ -29,12 +29,12 @@ pub(crate) fn next_watcher(state: &State) -> Option<Watcher> {
 pub(crate) fn repeat_cancel(step: &mut Step<'_>) {
     let inherited = cancel_of(step.state).filter(|_| !step.state.core.cancel_requested);
     let Some(request) = inherited else { return };
-    let event = WorkflowExecutionCancelRequestedEventAttributes {
-        cause: request.reason.clone(),
+    let request = RequestCancel {
+        reason: request.reason.clone(),
         identity: request.identity.clone(),
-        ..WorkflowExecutionCancelRequestedEventAttributes::default()
+        ..RequestCancel::default()
     };
-    step.external(event, Extras::default());
+    request_cancel::write_event(step, request, None);
 }
 
 /// The watcher of the run that a reset of `base` opens. A request holds only as long as its chain is open.

@@ -10,16 +10,16 @@ use proto::temporal::api::enums::v1::{
     RetryState, WorkflowExecutionStatus,
 };
 use proto::temporal::api::failure::v1::Failure;
-use proto::temporal::api::history::v1::{
-    WorkflowExecutionCancelRequestedEventAttributes, WorkflowExecutionStartedEventAttributes,
-};
+use proto::temporal::api::history::v1::WorkflowExecutionStartedEventAttributes;
 use proto::temporal::api::workflow::v1::ResetPoints;
 use uuid::Uuid;
 
+use super::client::request_cancel;
 use super::cron::carry_over;
+use super::input::RequestCancel;
 use super::open::Opening;
 use super::record::TakenUpdate;
-use super::step::{Extras, Step};
+use super::step::Step;
 use super::{canceled_action, open, taken_requests, time_skipping, versioning};
 use crate::machine::Inherited;
 use crate::machine::failure::SERVER_IDENTITY;
@@ -339,12 +339,12 @@ fn open_run(
 
 /// A run that has timed out has not answered its cancel request, so the next one gets it. As each request, it ends a delay.
 fn repeat_unanswered_cancel(step: &mut Step<'_>) {
-    let event = WorkflowExecutionCancelRequestedEventAttributes {
-        cause: "the previous run has timed out after a cancel request".to_owned(),
+    let request = RequestCancel {
+        reason: "the previous run has timed out after a cancel request".to_owned(),
         identity: SERVER_IDENTITY.to_owned(),
-        ..WorkflowExecutionCancelRequestedEventAttributes::default()
+        ..RequestCancel::default()
     };
-    step.external(event, Extras::default());
+    request_cancel::write_event(step, request, None);
     if step.state.core.workflow_task.is_none() {
         step.schedule_workflow_task();
     }

@@ -30,6 +30,24 @@ pub(crate) fn record(
     request: RequestCancel,
     from: Option<(EventId, WorkflowExecution)>,
 ) {
+    write_event(step, request, from);
+    if is_held_at_history_limit(step.state) {
+        step.state.volatile.failures = TaskFailures::default();
+        step.offer_workflow_task_again();
+    }
+    if matches!(step.state.core.first_task, FirstTask::Delayed(_)) {
+        step.schedule_workflow_task();
+    } else {
+        step.ensure_workflow_task();
+    }
+}
+
+/// Writes the request into the history, and leaves the workflow task to the caller.
+pub(crate) fn write_event(
+    step: &mut Step<'_>,
+    request: RequestCancel,
+    from: Option<(EventId, WorkflowExecution)>,
+) {
     let (initiated, execution) = from.map_or((0, None), |(id, execution)| (id, Some(execution)));
     step.external(
         WorkflowExecutionCancelRequestedEventAttributes {
@@ -40,15 +58,6 @@ pub(crate) fn record(
         },
         Extras { links: request.links, ..Extras::default() },
     );
-    if is_held_at_history_limit(step.state) {
-        step.state.volatile.failures = TaskFailures::default();
-        step.offer_workflow_task_again();
-    }
-    if matches!(step.state.core.first_task, FirstTask::Delayed(_)) {
-        step.schedule_workflow_task();
-    } else {
-        step.ensure_workflow_task();
-    }
 }
 
 /// The small SDK fails the tasks of such a run until it is canceled. Its clean-up need not wait for
