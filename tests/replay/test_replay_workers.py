@@ -145,6 +145,7 @@ def test_a_worker_may_start_workflows_and_write_schedules_at_its_start(deploy, t
         report = deploy.report(worker, *flags)
         assert (report["error"], report["replayed"]) == (None, 1), report
         assert report["refusedCalls"] == ["CreateSchedule", "PatchSchedule", "SignalWithStartWorkflowExecution", "StartWorkflowExecution", "UpdateSchedule"]
+        assert report["discardedStarts"] == ["singleton"]
     assert deploy.server.client("CountWorkflowExecutions").count == 1
     assert not deploy.server.client("ListSchedules").schedules
 

@@ -104,6 +104,7 @@ impl Check<'_> {
         let mut report = self.scan.finish();
         if let Some(stand_in) = &self.stand_in {
             report.refused_calls = stand_in.refused_calls();
+            report.discarded_starts = stand_in.discarded_starts();
             stand_in.end_polls();
         }
         if let Some(isolation) = &self.isolation {

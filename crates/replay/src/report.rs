@@ -49,6 +49,8 @@ pub struct Report {
     pub is_isolated: bool,
     /// The worker's calls that would have changed something.
     pub refused_calls: Vec<String>,
+    /// The ids of the workflows that the worker believes to have started or signaled with a start.
+    pub discarded_starts: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]

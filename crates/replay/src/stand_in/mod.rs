@@ -49,6 +49,7 @@ struct Seen {
     activity_queues: Vec<Arc<ActivityQueue>>,
     shared_queues: BTreeSet<String>,
     refused_calls: BTreeSet<String>,
+    discarded_starts: BTreeSet<String>,
     /// Those that the worker believes to have created, by their ids.
     schedules: BTreeMap<String, api::DescribeScheduleResponse>,
 }
@@ -125,6 +126,10 @@ impl StandIn {
 
     pub(crate) fn refused_calls(&self) -> Vec<String> {
         self.seen.borrow().refused_calls.iter().cloned().collect()
+    }
+
+    pub(crate) fn discarded_starts(&self) -> Vec<String> {
+        self.seen.borrow().discarded_starts.iter().cloned().collect()
     }
 
     /// From now on polls are short, so that the worker can shut down.

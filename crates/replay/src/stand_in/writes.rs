@@ -17,16 +17,25 @@ impl StandIn {
         );
         match method {
             "StartWorkflowExecution" => {
+                let start: api::StartWorkflowExecutionRequest = decode(request)?;
+                self.remember_start(start.workflow_id);
                 encode(&api::StartWorkflowExecutionResponse { started: true, ..Default::default() })
             }
+            "SignalWithStartWorkflowExecution" => {
+                let start: api::SignalWithStartWorkflowExecutionRequest = decode(request)?;
+                self.remember_start(start.workflow_id);
+                Ok(Bytes::new())
+            }
             "CreateSchedule" => self.remember_schedule(decode(request)?),
-            "SignalWithStartWorkflowExecution"
-            | "UpdateSchedule"
-            | "PatchSchedule"
-            | "DeleteSchedule" => Ok(Bytes::new()),
+            "UpdateSchedule" | "PatchSchedule" | "DeleteSchedule" => Ok(Bytes::new()),
             "RegisterNamespace" | "AddSearchAttributes" => Err(Status::already_exists(text)),
             _ => Err(Status::permission_denied(text)),
         }
+    }
+
+    /// The report names each one, so that a start which stood for real work can be made again.
+    fn remember_start(&self, workflow_id: String) {
+        self.seen.send_modify(|seen| seen.discarded_starts.extend([workflow_id]));
     }
 
     fn remember_schedule(&self, request: api::CreateScheduleRequest) -> Result<Bytes, Status> {

@@ -129,6 +129,9 @@ async fn source(asked: &ReplayCommand) -> Result<Source> {
     Ok(Source::Server(Box::new(server.await?)))
 }
 
+const DISCARDED_STARTS: &str = "The worker takes these workflows for started, but they are not. If they stand for real work, \
+start them again, and skip such starts when STEADFAST_REPLAY is set:";
+
 fn page(report: &Report, style: Style) -> String {
     let mut page =
         String::from_iter(report.findings.iter().take(FINDINGS_MAX).map(|it| finding(it, style)));
@@ -137,6 +140,7 @@ fn page(report: &Report, style: Style) -> String {
     }
     page += &list("Not checked:", &report.not_checked);
     page += &list("These calls of the worker have not reached the server:", &report.refused_calls);
+    page += &list(DISCARDED_STARTS, &report.discarded_starts);
     if !report.summary.is_empty() {
         page += &(style.bold(&printable(&report.summary)) + "\n");
     }
