@@ -22,10 +22,10 @@ def output_of(*command):
 
 @pytest.fixture(scope="module")
 def commands():
-    """The words of each simple command in the three tiers. Suites that only run cases again on three nodes do not count."""
+    """The words of each simple command in the three tiers. Suites that only run cases again on another server do not count."""
     xtask = [os.environ["XTASK"]] if "XTASK" in os.environ else ["cargo", "xtask"]
     rows = re.findall(r"^(\S+) \((?:core|ci|nightly)\b.*\n(.*)", output_of(*xtask, "test", "list"), re.MULTILINE)
-    again = ("cluster/", "cassandra/wire", "cassandra/python-sdk", "cassandra/functions", "cassandra/bullmq")
+    again = ("cluster/", "arm64/", "cassandra/wire", "cassandra/python-sdk", "cassandra/functions", "cassandra/bullmq")
     return [shlex.split(part) for name, line in rows if not name.startswith(again) for part in line.split("&&")]
 
 

@@ -1,5 +1,6 @@
 //! `cargo xtask test`: checks what the chosen suites need, builds, runs them, and reports. `table` has the suites.
 
+mod builds;
 pub(crate) mod environment;
 pub(crate) mod needs;
 mod output;
@@ -87,7 +88,10 @@ pub(crate) fn list() -> String {
     let entry = |suite: &Suite| {
         let needs = Vec::from_iter(suite.needs.iter().map(|need| need.name)).join(", ");
         let needs = if needs.is_empty() { needs } else { format!(", needs {needs}") };
-        format!("{} ({}{needs})\n    {}", suite.name, suite.tier.name(), suite.command)
+        let build =
+            suite.build.map(|build| format!("\n    after {}: {}", build.name, build.command));
+        let build = build.unwrap_or_default();
+        format!("{} ({}{needs})\n    {}{build}", suite.name, suite.tier.name(), suite.command)
     };
     Vec::from_iter(table::SUITES.iter().map(entry)).join("\n")
 }

@@ -238,7 +238,7 @@ pub(super) fn check(suites: &[&Suite], words: &[&str]) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test::suite::{Kind, Tier};
+    use crate::test::suite::{Kind, Tier, suite};
 
     #[test]
     fn all_that_is_missing_is_named_once_with_its_remedy() {
@@ -247,8 +247,7 @@ mod tests {
             need("present", "true", Source::Command("keep it")),
             need("rare", "false", Source::Manual("ask for it")),
         ];
-        let suite =
-            Suite { name: "s", tier: Tier::Ci, kind: Kind::Test, needs: NEEDS, command: "" };
+        let suite = suite("s", Tier::Ci, Kind::Test, NEEDS, "");
         let error = check(&[&suite, &suite], &["s"]).unwrap_err();
         let end = "  absent: get it\n  rare: ask for it\n`cargo xtask setup s` installs absent.";
         assert!(error.ends_with(end), "{error}");

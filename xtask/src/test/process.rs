@@ -48,6 +48,10 @@ impl Process {
         Ok(Self { name, child, _guard: guard, began: Instant::now(), path, log })
     }
 
+    pub(super) fn elapsed(&self) -> Duration {
+        self.began.elapsed()
+    }
+
     pub(super) fn print_new_output(&mut self) {
         // The file has the output in any case.
         let _ = io::copy(&mut self.log, &mut io::stdout());

@@ -17,7 +17,7 @@ const LINES_OF_TEST: usize = 20;
 const NEEDS_LINUX: &str = "it needs Linux";
 
 pub(super) struct Outcome {
-    name: &'static str,
+    pub(super) name: &'static str,
     /// `None` if the suite has not run.
     time: Option<Duration>,
     pub(super) failure: Option<String>,
@@ -46,6 +46,11 @@ impl Outcome {
     pub(super) fn needs_linux(name: &'static str) -> Self {
         let findings = Findings { skips: vec![NEEDS_LINUX.to_owned()], ..Findings::default() };
         Self { name, time: None, failure: None, findings }
+    }
+
+    pub(super) fn lacks_build(name: &'static str, build: &str) -> Self {
+        let failure = Some(format!("it has not run, because {build} has failed"));
+        Self { name, time: None, failure, findings: Findings::default() }
     }
 
     fn verdict(&self) -> &'static str {

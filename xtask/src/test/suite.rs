@@ -1,5 +1,7 @@
 //! A row of the table of suites, and how the words of a command choose rows.
 
+use std::time::Duration;
+
 use super::needs::Need;
 use super::table::SUITES;
 
@@ -33,7 +35,7 @@ pub(super) enum Kind {
     Test,
     /// The same, but it also takes cargo's lock on the build folder.
     CargoTest,
-    /// No delay can fail it, so it runs at the lowest priority and takes no slot. It needs no server, and may take cargo's lock.
+    /// It measures no time, so it runs at the lowest priority and takes no slot. It needs no server, and may take cargo's lock.
     Lint,
     /// It uses all cores, so nothing runs beside it.
     Exclusive,
@@ -48,9 +50,36 @@ pub(super) struct Suite {
     pub(super) needs: &'static [Need],
     /// For bash, in the root of the repository.
     pub(super) command: &'static str,
+    /// The entry of `builds` that must succeed first.
+    pub(super) build: Option<&'static Suite>,
+}
+
+pub(super) const fn suite(
+    name: &'static str,
+    tier: Tier,
+    kind: Kind,
+    needs: &'static [Need],
+    command: &'static str,
+) -> Suite {
+    Suite { name, tier, kind, needs, command, build: None }
 }
 
 impl Suite {
+    pub(super) const fn after(self, build: &'static Self) -> Self {
+        Self { build: Some(build), ..self }
+    }
+
+    /// The timeout ends a suite that hangs, so that the others still run. It also bounds the work that an interrupt loses,
+    /// so a suite that needs longer must be split.
+    pub(super) fn timeout(&self) -> Duration {
+        match self.kind {
+            // Its options say how long it runs.
+            _ if self.name == "soak" => Duration::MAX,
+            Kind::Test | Kind::CargoTest => Duration::from_secs(30 * 60),
+            Kind::Lint | Kind::Exclusive => Duration::from_secs(60 * 60),
+        }
+    }
+
     fn is_chosen_by(&self, word: &str) -> bool {
         let group = self.name.split('/').next();
         match word {
@@ -91,6 +120,13 @@ mod tests {
             assert_eq!(names(&[suite.name]), [suite.name]);
         }
         assert_eq!(names(&["quick"]).len(), 3);
+    }
+
+    #[test]
+    fn only_the_soak_test_may_take_more_than_an_hour() {
+        let with_builds = SUITES.iter().chain(SUITES.iter().filter_map(|suite| suite.build));
+        let long = with_builds.filter(|suite| suite.timeout() > Duration::from_secs(3600));
+        assert_eq!(Vec::from_iter(long.map(|suite| suite.name)), ["soak"]);
     }
 
     #[test]

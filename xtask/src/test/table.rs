@@ -3,19 +3,19 @@
 //! Suites start in this order, so the short ones of a tier come last. The first two tiers draw no random seed.
 //! `tests/harness/test_tiers.py` checks that each case of the repository is in a tier.
 
+use super::builds::*;
 use super::needs::*;
-use super::suite::Kind::{self, CargoTest, Exclusive, Lint, Test};
-use super::suite::Suite;
-use super::suite::Tier::{self, Ci, Core, Nightly, OnRequest};
+use super::suite::Kind::{CargoTest, Exclusive, Lint, Test};
+use super::suite::Tier::{Ci, Core, Nightly, OnRequest};
+use super::suite::{Suite, suite};
 
-const fn suite(
-    name: &'static str,
-    tier: Tier,
-    kind: Kind,
-    needs: &'static [Need],
-    command: &'static str,
-) -> Suite {
-    Suite { name, tier, kind, needs, command }
+/// Of the cases left out, three would count the emulator's memory, and two need more speed than it has.
+macro_rules! not_in_an_emulator {
+    () => {
+        "-k 'not (test_requests_that_never_end or test_answers_that_the_client_does_not_read \
+         or test_answers_of_nexus_endpoints_that_never_end or test_calls_that_are_cancelled_at_once \
+         or test_requests_and_buffers_follow_the_limit_of_payloads)'"
+    };
 }
 
 #[rustfmt::skip]
@@ -193,50 +193,71 @@ pub(super) const SUITES: &[Suite] = &[
     suite("go-java/projects", Nightly, Test, &[GO, JAVA, CURL, PS],
         "tests/run pytest tests/start -m nightly"),
     suite("cluster/rust-sdk", Nightly, Exclusive, &[POSTGRES],
-        "samples/run compile && tests/run --three-nodes tests/sdk/rust/run && tests/run --three-nodes tests/samples rust \
-         && samples/run embedded"),
+        "tests/run --three-nodes tests/sdk/rust/run && tests/run --three-nodes tests/samples rust && samples/run embedded")
+        .after(&RUST_SDK),
     // Three replicas take both cores of a small machine.
     suite("cassandra/stores", Nightly, Exclusive, &[LINUX, JAVA],
         "tests/run --cassandra cargo test --workspace --test stores --features steadfast/cassandra --target-dir target/cassandra \
-         -- --ignored on_replicas::"),
+         -- --ignored on_replicas::")
+        .after(&CASSANDRA_STORES),
     suite("cassandra/operations", Nightly, Exclusive, &[LINUX, JAVA, POSTGRES, OPENSSL],
-        "tests/cassandra/run pytest tests/cassandra"),
+        "tests/cassandra/run pytest tests/cassandra -k 'not (test_outages or test_full_disks or test_growth)'")
+        .after(&CASSANDRA_SERVER),
+    suite("cassandra/faults", Nightly, Exclusive, &[LINUX, JAVA, POSTGRES, OPENSSL],
+        "tests/cassandra/run pytest tests/cassandra -k 'test_outages or test_full_disks or test_growth'")
+        .after(&CASSANDRA_SERVER),
     suite("cassandra/chart", Nightly, Exclusive, &[LINUX, JAVA, HELM, OPENSSL],
-        "tests/cassandra/run pytest tests/deploy -k run_on_cassandra"),
+        "tests/cassandra/run pytest tests/deploy -k run_on_cassandra")
+        .after(&CASSANDRA_SERVER),
     suite("cassandra/wire", Nightly, Exclusive, &[LINUX, JAVA, TEMPORAL, OPENSSL],
-        "tests/cassandra/run --cassandra --three-nodes pytest tests/wire -n 4 --dist worksteal -m 'not (own_server or direct)'"),
+        "tests/cassandra/run --cassandra --three-nodes pytest tests/wire -n 4 --dist worksteal -m 'not (own_server or direct)'")
+        .after(&CASSANDRA_SERVER),
     suite("cassandra/python-sdk", Nightly, Exclusive, &[LINUX, JAVA, POSTGRES, TEMPORAL],
-        "tests/cassandra/run --cassandra --three-nodes pytest tests/sdk/python -n 4 --dist worksteal -k 'not (large_payloads and nodes)'"),
+        "tests/cassandra/run --cassandra --three-nodes pytest tests/sdk/python -n 4 --dist worksteal -k 'not (large_payloads and nodes)'")
+        .after(&CASSANDRA_SERVER),
     suite("cassandra/typescript-sdk", Nightly, Exclusive, &[LINUX, JAVA, OPENSSL],
-        "tests/cassandra/run --cassandra --three-nodes tests/sdk/typescript/run"),
+        "tests/cassandra/run --cassandra --three-nodes tests/sdk/typescript/run")
+        .after(&CASSANDRA_SERVER),
     suite("cassandra/go-java", Nightly, Exclusive, &[LINUX, JAVA, GO, OPENSSL],
-        "tests/cassandra/run --cassandra --three-nodes sh -ec 'tests/sdk/go/run -v; tests/sdk/java/run'"),
+        "tests/cassandra/run --cassandra --three-nodes sh -ec 'tests/sdk/go/run -v; tests/sdk/java/run'")
+        .after(&CASSANDRA_SERVER),
     suite("cassandra/bullmq", Nightly, Exclusive, &[LINUX, JAVA],
-        "tests/cassandra/run --cassandra --three-nodes node --test --test-concurrency=3 clients/bullmq/test/*.test.js"),
+        "tests/cassandra/run --cassandra --three-nodes node --test --test-concurrency=3 clients/bullmq/test/*.test.js")
+        .after(&CASSANDRA_SERVER),
     suite("cassandra/functions", Nightly, Exclusive, &[LINUX, JAVA],
-        "tests/cassandra/run --cassandra pytest tests/functions --three-nodes -n 2 --dist worksteal -m 'not (own_server or needs)'"),
+        "tests/cassandra/run --cassandra pytest tests/functions --three-nodes -n 2 --dist worksteal -m 'not (own_server or needs)'")
+        .after(&CASSANDRA_SERVER),
     suite("cassandra/chaos", Nightly, Exclusive, &[LINUX, JAVA],
         "STEADFAST_TEST_CASSANDRA_RELAYS=1 tests/cassandra/run --cassandra steadfast-crash \
-         --chaos 600 --cassandra --concurrency 2 --workers 2 --rest 2000"),
+         --chaos 600 --cassandra --concurrency 2 --workers 2 --rest 2000")
+        .after(&CASSANDRA_SERVER),
     suite("upgrade", Nightly, Exclusive, &[POSTGRES, GIT, HISTORY],
-        "tests/run pytest tests/promises -m nightly"),
-    suite("installs", Nightly, Exclusive, &[LINUX, GIT, STRACE],
-        "tests/prepare wheels && tests/run pytest tests/packages -v --durations 3 -m nightly"),
+        "tests/run pytest tests/promises -m nightly")
+        .after(&RELEASES),
+    // Each of these three compiles the whole product, because that is what it tests.
+    suite("installs/cargo", Nightly, Exclusive, &[LINUX, GIT, STRACE],
+        "tests/prepare wheels && tests/run pytest tests/packages -v -m nightly -k test_cargo_installs"),
+    suite("installs/pip", Nightly, Exclusive, &[LINUX, GIT, STRACE],
+        "tests/prepare wheels && tests/run pytest tests/packages -v -m nightly -k test_pip_installs"),
+    suite("installs/crates", Nightly, Exclusive, &[LINUX, GIT],
+        "tests/run pytest tests/packages -v -m nightly -k 'not (test_cargo_installs or test_pip_installs)'"),
     suite("memory-limit", Nightly, Exclusive, &[LINUX],
         "tests/run pytest tests/operations -m nightly"),
-    suite("guest", Nightly, Exclusive, &[LINUX, QEMU, DPKG, SYSTEMD],
-        "tests/run pytest tests/guest -m nightly"),
-    // It builds the last commit, in a clone with the defaults of Git for Windows.
+    suite("guest/debian", Nightly, Exclusive, &[LINUX, QEMU, DPKG, SYSTEMD],
+        "tests/run pytest tests/guest -m nightly -k 'not test_docker'"),
+    suite("guest/docker", Nightly, Exclusive, &[LINUX, QEMU, DPKG, SYSTEMD],
+        "tests/run pytest tests/guest -m nightly -k test_docker"),
     suite("windows", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, WINE, WINDOWS_RUNTIMES, GIT],
-        "rm -rf target/clone && git clone --quiet -c core.autocrlf=true -c core.symlinks=false . target/clone \
-         && tests/platforms/build-for windows --manifest-path target/clone/Cargo.toml \
-         && tests/run pytest tests/platforms -m nightly"),
-    // Of the cases left out, three would count the emulator's memory, and two need more speed than it has.
-    suite("arm64", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, ARM64, TEMPORAL, OPENSSL],
-        "tests/platforms/build-for arm64 && export STEADFAST_BINARY=$PWD/tests/platforms/steadfast-arm64 \
-         && tests/run --server pytest tests/wire -n 3 --dist worksteal -k 'not (test_requests_that_never_end \
-         or test_answers_that_the_client_does_not_read or test_answers_of_nexus_endpoints_that_never_end \
-         or test_calls_that_are_cancelled_at_once or test_requests_and_buffers_follow_the_limit_of_payloads)'"),
+        "tests/run pytest tests/platforms -m nightly")
+        .after(&WINDOWS_SERVER),
+    suite("arm64/wire", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, ARM64],
+        concat!("STEADFAST_BINARY=$PWD/tests/platforms/steadfast-arm64 \
+         tests/run --server pytest tests/wire -n 3 --dist worksteal -m 'not (needs or slow)' ", not_in_an_emulator!()))
+        .after(&ARM64_SERVER),
+    suite("arm64/wire-services", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, ARM64, TEMPORAL, OPENSSL],
+        concat!("STEADFAST_BINARY=$PWD/tests/platforms/steadfast-arm64 \
+         tests/run --server pytest tests/wire -n 3 --dist worksteal -m 'needs or slow' ", not_in_an_emulator!()))
+        .after(&ARM64_SERVER),
     // These look for new faults, from seeds that no run has had. Their logs name the seeds.
     suite("new-seeds/machines", Nightly, Exclusive, &[],
         "export STEADFAST_FUZZ_FROM=$(date +%s) && echo STEADFAST_FUZZ_FROM=$STEADFAST_FUZZ_FROM \
@@ -249,7 +270,11 @@ pub(super) const SUITES: &[Suite] = &[
     suite("new-seeds/worker-stops", Nightly, Exclusive, &[],
         "export STOPS_FIRST_SEED=$(date +%s) && tests/run --server node --test clients/bullmq/test/random/*.test.js"),
     suite("new-seeds/simulation", Nightly, Exclusive, &[LINUX],
-        "cargo xtask sim --first $(date +%s) --seeds 5000"),
+        "cargo xtask sim --first $(date +%s) --seeds 5000")
+        .after(&SIMULATION),
+    suite("new-seeds/simulation-cassandra", Nightly, Exclusive, &[LINUX],
+        "cargo xtask sim --cassandra --first $(date +%s) --seeds 2000")
+        .after(&SIMULATION),
 
     suite("soak", OnRequest, Exclusive, &[LINUX, POSTGRES],
         r#"bench/soak "$@""#),
