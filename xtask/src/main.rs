@@ -22,7 +22,10 @@ cargo xtask test ci      the tier ci: linters, and the suites with PostgreSQL, C
 cargo xtask test all     the tiers core, ci and nightly; this takes hours
 cargo xtask test quick   only the Rust tests of core, format and tidy
 cargo xtask test NAME... these tiers, groups or suites, such as wire, lint, cluster, go-java or installs
-cargo xtask test list    each suite with its tier, its needs and its command
+cargo xtask test changed [BASE] [--list]
+                         the nightly suites that depend on the commits since BASE and on uncommitted files; --list only shows them;
+                         BASE is by default the upstream of main, or else main
+cargo xtask test list    each suite with its tier, its needs, its command and its paths
 cargo xtask test build   only builds the server, for tests/run
 cargo xtask test soak [OPTION...]
                          two hours of work with a short retention on both stores; sizes, memory and latency must level off
@@ -43,9 +46,11 @@ fn main() -> ExitCode {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let outcome = match words.as_slice() {
         ["--help" | "-h" | "help"] | ["test" | "setup", "--help" | "-h"] => print(USAGE),
+        ["test", "all" | "changed", "--help" | "-h"] => print(USAGE),
         ["test"] => test::run(&["core"]),
         ["test", "build"] => test::build_server(),
-        ["test", "list"] => print(&test::list()),
+        ["test", "list"] => print(&test::listing::text()),
+        ["test", "changed", arguments @ ..] => test::changed(arguments),
         ["test", "soak" | "--soak", options @ ..] => test::soak(options),
         ["test", "release", program] => test::release(program),
         ["test", "release", ..] => Err(USAGE.to_owned()),

@@ -1,21 +1,30 @@
 //! `cargo xtask test`: checks what the chosen suites need, builds, runs them, and reports. `table` has the suites.
 
+mod areas;
 mod builds;
+mod changed;
 pub(crate) mod environment;
+mod git;
+pub(crate) mod listing;
 pub(crate) mod needs;
 mod output;
+mod pattern;
 mod process;
 mod report;
 mod schedule;
 pub(crate) mod setup;
 mod suite;
 mod table;
+#[cfg(test)]
+mod table_tests;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use crate::step;
+use changed::Change;
 use environment::{Environment, shell};
+use git::Repository;
 use process::{LOGS, Process};
 use report::Outcome;
 use suite::{Kind, Suite};
@@ -68,6 +77,19 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     run_on(&Server::Debug.unless_given()?, words, &[])
 }
 
+/// Runs the suites that depend on the files of a change.
+pub(crate) fn changed(arguments: &[&str]) -> Result<(), String> {
+    let (flags, bases): (Vec<&str>, Vec<&str>) =
+        arguments.iter().partition(|it| it.starts_with('-'));
+    if bases.len() > 1 || flags.iter().any(|flag| *flag != "--list") {
+        return Err("usage: cargo xtask test changed [BASE] [--list]".to_owned());
+    }
+    let change = Change::read(&Repository::open(crate::root())?, bases.first().copied())?;
+    crate::print(&change.explain())?;
+    let suites = change.suites();
+    if suites.is_empty() || flags.contains(&"--list") { Ok(()) } else { run(&suites) }
+}
+
 /// Builds the server that `tests/run` uses.
 pub(crate) fn build_server() -> Result<(), String> {
     Server::Debug.build()
@@ -81,19 +103,6 @@ pub(crate) fn soak(options: &[&str]) -> Result<(), String> {
 /// What the program of a release must pass, after `cargo xtask dist` has packed it.
 pub(crate) fn release(program: &str) -> Result<(), String> {
     run_on(&Server::given(Path::new(program))?, &["release"], &[])
-}
-
-/// The table as text. `tests/harness/test_tiers.py` reads it.
-pub(crate) fn list() -> String {
-    let entry = |suite: &Suite| {
-        let needs = Vec::from_iter(suite.needs.iter().map(|need| need.name)).join(", ");
-        let needs = if needs.is_empty() { needs } else { format!(", needs {needs}") };
-        let build =
-            suite.build.map(|build| format!("\n    after {}: {}", build.name, build.command));
-        let build = build.unwrap_or_default();
-        format!("{} ({}{needs})\n    {}{build}", suite.name, suite.tier.name(), suite.command)
-    };
-    Vec::from_iter(table::SUITES.iter().map(entry)).join("\n")
 }
 
 fn run_on(server: &Server, words: &[&str], arguments: &[&str]) -> Result<(), String> {

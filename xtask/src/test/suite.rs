@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::needs::Need;
+use super::pattern;
 use super::table::SUITES;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +53,8 @@ pub(super) struct Suite {
     pub(super) command: &'static str,
     /// The entry of `builds` that must succeed first.
     pub(super) build: Option<&'static Suite>,
+    /// The files whose change chooses it. Each entry has patterns with spaces between them.
+    pub(super) paths: &'static [&'static str],
 }
 
 pub(super) const fn suite(
@@ -61,12 +64,20 @@ pub(super) const fn suite(
     needs: &'static [Need],
     command: &'static str,
 ) -> Suite {
-    Suite { name, tier, kind, needs, command, build: None }
+    Suite { name, tier, kind, needs, command, build: None, paths: &[] }
 }
 
 impl Suite {
     pub(super) const fn after(self, build: &'static Self) -> Self {
         Self { build: Some(build), ..self }
+    }
+
+    pub(super) const fn paths(self, paths: &'static [&'static str]) -> Self {
+        Self { paths, ..self }
+    }
+
+    pub(super) fn patterns(&self) -> Vec<String> {
+        pattern::expand(&self.paths.join(" "))
     }
 
     /// The timeout ends a suite that hangs, so that the others still run. It also bounds the work that an interrupt loses,
