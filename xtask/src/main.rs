@@ -19,7 +19,9 @@ use std::process::ExitCode;
 const USAGE: &str = "\
 cargo xtask test         the tier core, which needs only Rust, a C compiler, Node.js and Python
 cargo xtask test ci      the tier ci: linters, and the suites with PostgreSQL, Chromium and other services
-cargo xtask test all     the tiers core, ci and nightly; this takes hours
+cargo xtask test all [--fresh | --list]
+                         the suites of core, ci and nightly that have not yet passed on this commit; all of them take hours,
+                         so it can be interrupted and continued; --fresh starts over, and --list only shows what remains
 cargo xtask test quick   only the Rust tests of core, format and tidy
 cargo xtask test NAME... these tiers, groups or suites, such as wire, lint, cluster, go-java or installs
 cargo xtask test changed [BASE] [--list]
@@ -50,6 +52,7 @@ fn main() -> ExitCode {
         ["test"] => test::run(&["core"]),
         ["test", "build"] => test::build_server(),
         ["test", "list"] => print(&test::listing::text()),
+        ["test", "all", options @ ..] => test::all(options),
         ["test", "changed", arguments @ ..] => test::changed(arguments),
         ["test", "soak" | "--soak", options @ ..] => test::soak(options),
         ["test", "release", program] => test::release(program),

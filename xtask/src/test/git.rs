@@ -43,9 +43,18 @@ impl Repository {
     }
 
     /// All files that git does not ignore.
-    #[cfg(test)]
     pub(super) fn files(&self) -> Result<Files, String> {
         self.paths(&["ls-files", "--cached", "--others", "--exclude-standard", "-z"], 0)
+    }
+
+    /// The digests of these files, as one text. Git reads a large program much faster than this unoptimised one would.
+    pub(super) fn digests(&self, files: &[&Path]) -> Result<String, String> {
+        let digests_of = |files: &[&Path]| {
+            let command = ["hash-object", "--no-filters", "--"].map(Path::new);
+            self.line(&[&command, files].concat())
+        };
+        // The length of a command is limited.
+        files.chunks(200).map(digests_of).collect()
     }
 
     /// Each entry of the output has `prefix` bytes before its path.

@@ -4,77 +4,87 @@ mod areas;
 mod builds;
 mod changed;
 pub(crate) mod environment;
+mod exit_message;
 mod git;
+mod inputs;
 pub(crate) mod listing;
 pub(crate) mod needs;
 mod output;
+mod passes;
 mod pattern;
 mod process;
 mod report;
+mod runner;
 mod schedule;
+mod server;
 pub(crate) mod setup;
 mod suite;
 mod table;
 #[cfg(test)]
 mod table_tests;
 
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::path::Path;
 
-use crate::step;
 use changed::Change;
-use environment::{Environment, shell};
+use exit_message::ExitMessage;
 use git::Repository;
-use process::{LOGS, Process};
+use inputs::Settings;
+use passes::Passes;
 use report::Outcome;
-use suite::{Kind, Suite};
+use server::Server;
 
-/// Where the program under test comes from.
-enum Server {
-    /// The debug build checks its invariants after every step.
-    Debug,
-    Optimised,
-    Given(PathBuf),
-}
+const ALL_USAGE: &str = "usage: cargo xtask test all [--fresh | --list]";
 
-impl Server {
-    fn given(path: &Path) -> Result<Self, String> {
-        path.canonicalize().map(Self::Given).map_err(|error| format!("{}: {error}", path.display()))
-    }
-
-    fn unless_given(self) -> Result<Self, String> {
-        let given = std::env::var_os("STEADFAST_BINARY").filter(|path| !path.is_empty());
-        let Some(path) = given else { return Ok(self) };
-        Self::given(Path::new(&path)).map_err(|error| format!("STEADFAST_BINARY: {error}"))
-    }
-
-    fn path(&self) -> Result<PathBuf, String> {
-        // Wherever cargo builds, this program lies in that folder, too.
-        let xtask =
-            std::env::current_exe().map_err(|error| format!("the path of xtask: {error}"))?;
-        Ok(match self {
-            Self::Debug => xtask.with_file_name("steadfast"),
-            Self::Optimised => xtask.with_file_name("../release/steadfast"),
-            Self::Given(path) => path.clone(),
-        })
-    }
-
-    fn build(&self) -> Result<(), String> {
-        let command = match self {
-            // The Rust tests have this feature. Without it, cargo would compile most crates a second time.
-            Self::Debug => "cargo build --workspace --bin steadfast --features tokio/test-util",
-            Self::Optimised => "cargo build --release --bin steadfast",
-            Self::Given(path) => {
-                println!("== the server under test is {}, and is not built", path.display());
-                return Ok(());
-            }
-        };
-        step::run("build the server", shell(command))
-    }
-}
-
+/// Runs the named suites, even those that have passed before.
 pub(crate) fn run(words: &[&str]) -> Result<(), String> {
+    if words.contains(&"all") {
+        return Err(ALL_USAGE.to_owned());
+    }
     run_on(&Server::Debug.unless_given()?, words, &[])
+}
+
+/// Runs the suites of the three tiers that have not yet passed on these inputs.
+pub(crate) fn all(options: &[&str]) -> Result<(), String> {
+    let settings = Settings::read(std::env::vars_os());
+    let server = Server::Debug.unless_given()?;
+    let is_fresh = match options {
+        [] => false,
+        ["--fresh"] => true,
+        ["--list"] => return crate::print(&open_passes(settings)?.progress()),
+        _ => return Err(ALL_USAGE.to_owned()),
+    };
+    environment::enter_root()?;
+    let _lock = process::lock_logs()?;
+    let passes = open_passes(settings)?;
+    if is_fresh {
+        // A run that cannot start must not lose the passes.
+        needs::check(&suite::choose(&["all"])?, &["all"])?;
+        passes.forget_all()?;
+    }
+    println!("{}", passes.progress());
+    if passes.remaining().is_empty() {
+        return crate::print("Nothing to run. `cargo xtask test all --fresh` starts over.");
+    }
+    needs::check(&passes.remaining(), &["all"])?;
+    run_remaining(&server, &passes)
+}
+
+/// Its last lines say what remains, however the run ends.
+fn run_remaining(server: &Server, passes: &Passes) -> Result<(), String> {
+    let interrupted =
+        || format!("\n{}\nInterrupted. `cargo xtask test all` continues.\n", passes.progress());
+    let mut message = ExitMessage::start(std::io::stderr())?;
+    message.set(&interrupted());
+    let result = runner::run(server, &passes.remaining(), &[], &mut |outcome| {
+        remember(passes, outcome);
+        message.set(&interrupted());
+    });
+    message.cancel();
+    // Suites that have passed on different files do not show that any one state passes them all.
+    match result.and_then(|()| passes.inputs.check_unchanged()) {
+        Ok(()) => crate::print(&passes.progress()),
+        Err(why) => Err(format!("{why}\n{}", passes.progress())),
+    }
 }
 
 /// Runs the suites that depend on the files of a change.
@@ -106,44 +116,24 @@ pub(crate) fn release(program: &str) -> Result<(), String> {
 }
 
 fn run_on(server: &Server, words: &[&str], arguments: &[&str]) -> Result<(), String> {
+    let settings = Settings::read(std::env::vars_os());
     environment::enter_root()?;
     let chosen = suite::choose(words)?;
     needs::check(&chosen, words)?;
-    let (suites, skipped): (Vec<_>, Vec<_>) =
-        chosen.into_iter().partition(|suite| needs::can_run_here(suite));
-
     let _lock = process::lock_logs()?;
-    let began = Instant::now();
-    build(server, &suites)?;
-    let build_time = began.elapsed();
-
-    println!("== the output of each suite goes to {LOGS}");
-    environment::write_stand_ins()?;
-    let mut outcomes = schedule::run(&suites, &Environment { server: server.path()?, arguments })?;
-    outcomes.extend(skipped.iter().map(|suite| Outcome::needs_linux(suite.name)));
-    let summary = report::summary(&outcomes, build_time, began.elapsed() - build_time);
-    if outcomes.iter().any(|outcome| outcome.failure.is_some()) {
-        return Err(summary);
-    }
-    println!("{summary}");
-    Ok(())
+    // The first tier must also run without git, and then nothing is remembered.
+    let passes = open_passes(settings).ok();
+    runner::run(server, &chosen, arguments, &mut |outcome| {
+        passes.iter().for_each(|passes| remember(passes, outcome));
+    })
 }
 
-/// Compiles what the suites run, and meanwhile installs their packages.
-fn build(server: &Server, suites: &[&Suite]) -> Result<(), String> {
-    let any_runs = |text| suites.iter().any(|suite| suite.command.contains(text));
-    let install = || Process::start("prepare", shell("tests/prepare"), Path::new(LOGS));
-    let installing = any_runs("tests/").then(install).transpose()?;
-    if any_runs("cargo test") {
-        step::run("build the Rust tests", shell("cargo test --workspace --no-run"))?;
-    }
-    if suites.iter().any(|suite| suite.kind != Kind::Lint) {
-        server.build()?;
-    }
-    let Some(installing) = installing else { return Ok(()) };
-    println!("== install the packages for Python and Node.js");
-    match installing.wait(Duration::MAX).failure {
-        Some(why) => Err(format!("cannot install the packages of the tests: {why}")),
-        None => Ok(()),
+fn open_passes(settings: Settings) -> Result<Passes, String> {
+    Passes::open(Repository::open(crate::root())?, settings, suite::choose(&["all"])?)
+}
+
+fn remember(passes: &Passes, outcome: &Outcome) {
+    if let Err(why) = passes.record(outcome) {
+        println!("== {}: not remembered for `cargo xtask test all`: {why}", outcome.name);
     }
 }

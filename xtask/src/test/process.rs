@@ -36,6 +36,8 @@ impl Process {
         let path = logs.join(format!("{}.log", name.replace(['/', ' '], "-")));
         let in_log = |error: io::Error| format!("{}: {error}", path.display());
         fs::create_dir_all(logs).map_err(in_log)?;
+        // The processes of an interrupted run may write to the old file for some more seconds.
+        let _ = fs::remove_file(&path);
         let output = File::create(&path).map_err(in_log)?;
         let log = File::open(&path).map_err(in_log)?;
 

@@ -53,6 +53,10 @@ impl Outcome {
         Self { name, time: None, failure, findings: Findings::default() }
     }
 
+    pub(super) fn has_avoidable_skip(&self) -> bool {
+        has_avoidable_skip(&self.findings)
+    }
+
     fn verdict(&self) -> &'static str {
         match (&self.failure, self.time) {
             (Some(_), _) => "FAILED",
@@ -78,8 +82,11 @@ fn objection(findings: &Findings, is_ci: bool) -> Option<String> {
     if findings.passed == Some(0) {
         return Some("it has run no test".to_owned());
     }
-    let has_avoidable_skip = findings.skips.iter().any(|skip| !is_for_another_system(skip));
-    (is_ci && has_avoidable_skip).then(|| "in CI, a skip is a failure".to_owned())
+    (is_ci && has_avoidable_skip(findings)).then(|| "in CI, a skip is a failure".to_owned())
+}
+
+fn has_avoidable_skip(findings: &Findings) -> bool {
+    findings.skips.iter().any(|skip| !is_for_another_system(skip))
 }
 
 fn is_for_another_system(skip: &str) -> bool {

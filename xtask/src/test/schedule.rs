@@ -13,9 +13,11 @@ use super::suite::{Kind, Suite};
 const LINT_STARVED_AFTER: Duration = Duration::from_secs(20 * 60);
 
 /// All suites run, so that one run shows all that fail. A single suite prints its output as it goes.
+/// `on_end` gets the outcome of each suite that has run, as soon as it has ended.
 pub(super) fn run(
     suites: &[&Suite],
     environment: &Environment<'_>,
+    on_end: &mut dyn FnMut(&Outcome),
 ) -> Result<Vec<Outcome>, String> {
     let mut waiting = with_builds(suites);
     let mut running: Vec<(&Suite, Process)> = Vec::new();
@@ -41,6 +43,7 @@ pub(super) fn run(
             }
             let Some(outcome) = outcome else { return true };
             println!("== {}", outcome.headline());
+            on_end(&outcome);
             outcomes.push(outcome);
             false
         });
