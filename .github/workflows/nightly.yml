@@ -10,10 +10,34 @@ permissions:
   contents: read
 
 jobs:
-  all:
+  # The matrix comes from the table of suites, so a new suite needs no change here.
+  table:
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    timeout-minutes: 10
+    outputs:
+      suites: ${{ steps.jobs.outputs.suites }}
     env:
+      RUSTUP_TOOLCHAIN: "1.95"
+    steps:
+      - uses: actions/checkout@v5
+      - id: jobs
+        run: |
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+          suites="$(cargo xtask test jobs)"
+          echo "suites=$suites" >>"$GITHUB_OUTPUT"
+
+  suite:
+    needs: table
+    name: test ${{ matrix.suite }}
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: ${{ fromJSON(needs.table.outputs.suites) }}
+    runs-on: ubuntu-24.04
+    # The suite and its own build have an hour each. The third hour is for the programs and the server.
+    timeout-minutes: 180
+    env:
+      SUITE: ${{ matrix.suite }}
       RUSTUP_TOOLCHAIN: "1.95"
       CARGO_INCREMENTAL: "0"
       CARGO_PROFILE_DEV_DEBUG: "false"
@@ -31,8 +55,11 @@ jobs:
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
           sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-          cargo xtask setup all
-      - run: cargo xtask test all
+          cargo xtask setup "$SUITE"
+      - name: Make the image of the guest, which needs root
+        if: startsWith(matrix.suite, 'guest/')
+        run: sudo tests/guest/make-image target/guest
+      - run: cargo xtask test "$SUITE"
 
   # The README's test command, with only what the README asks for.
   macos:

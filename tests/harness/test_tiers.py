@@ -1,5 +1,6 @@
 """Each test case of the repository belongs to a tier of the table in xtask."""
 
+import json
 import os
 import re
 import shlex
@@ -20,11 +21,15 @@ def output_of(*command):
     return done.stdout
 
 
+def xtask(*arguments):
+    program = [os.environ["XTASK"]] if "XTASK" in os.environ else ["cargo", "xtask"]
+    return output_of(*program, *arguments)
+
+
 @pytest.fixture(scope="module")
 def commands():
     """The words of each simple command in the three tiers. Suites that only run cases again on another server do not count."""
-    xtask = [os.environ["XTASK"]] if "XTASK" in os.environ else ["cargo", "xtask"]
-    rows = re.findall(r"^(\S+) \((?:core|ci|nightly)\b.*\n(.*)", output_of(*xtask, "test", "list"), re.MULTILINE)
+    rows = re.findall(r"^(\S+) \((?:core|ci|nightly)\b.*\n(.*)", xtask("test", "list"), re.MULTILINE)
     again = ("cluster/", "arm64/", "cassandra/wire", "cassandra/python-sdk", "cassandra/functions", "cassandra/bullmq")
     return [shlex.split(part) for name, line in rows if not name.startswith(again) for part in line.split("&&")]
 
@@ -82,3 +87,11 @@ def test_the_filters_of_the_rust_tests_leave_no_gap(commands):
     filters = [" ".join(words[4:]) for words in commands if words[:4] == whole_workspace]
     assert filters == ["", "--tests -- --ignored --skip nightly:: --skip on_replicas::", "--tests -- --ignored nightly::"]
     assert any(words[-2:] == ["--ignored", "on_replicas::"] for words in commands)
+
+
+def test_the_nightly_workflow_gets_a_job_for_each_nightly_suite():
+    nightly = re.findall(r"^(\S+) \(nightly\b", xtask("test", "list"), re.MULTILINE)
+    jobs = json.loads(xtask("test", "jobs"))
+    assert jobs == ["core", "ci", *nightly]
+    # GitHub refuses a larger matrix.
+    assert len(jobs) <= 256

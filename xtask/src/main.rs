@@ -28,6 +28,7 @@ cargo xtask test changed [BASE] [--list]
                          the nightly suites that depend on the commits since BASE and on uncommitted files; --list only shows them;
                          BASE is by default the upstream of main, or else main
 cargo xtask test list    each suite with its tier, its needs, its command and its paths
+cargo xtask test jobs    the names for the jobs of the nightly workflow, as JSON
 cargo xtask test build   only builds the server, for tests/run
 cargo xtask test soak [OPTION...]
                          two hours of work with a short retention on both stores; sizes, memory and latency must level off
@@ -52,6 +53,7 @@ fn main() -> ExitCode {
         ["test"] => test::run(&["core"]),
         ["test", "build"] => test::build_server(),
         ["test", "list"] => print(&test::listing::text()),
+        ["test", "jobs"] => print(&test::listing::jobs()),
         ["test", "all", options @ ..] => test::all(options),
         ["test", "changed", arguments @ ..] => test::changed(arguments),
         ["test", "soak" | "--soak", options @ ..] => test::soak(options),
