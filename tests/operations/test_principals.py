@@ -28,7 +28,7 @@ from temporalio.api.workflowservice.v1 import PollNexusTaskQueueRequest, StartWo
 from temporalio.client import Client
 from temporalio.service import RPCError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
-from windows import MissedWindow, Window, no_stall
+from windows import Window, no_stall
 
 
 def grant(admin, principal, role):
@@ -184,6 +184,7 @@ def test_a_flood_neither_delays_a_revocation_nor_holds_a_change_back_until_after
                 eventually(lambda: pending("CreateUser") > 17)
                 # A page waits 25 s for its call.
                 window = Window(25, "the flood")
+                holding = Window(0.3, "the wait for the held change")
                 if revoked == "key":
                     rpc, held = "SetQuota", pool.submit(eve.rpc, "SetQuota", {"namespace": "default", "quota": {"startsPerSecond": 1}})
                 else:
@@ -191,7 +192,8 @@ def test_a_flood_neither_delays_a_revocation_nor_holds_a_change_back_until_after
                 eventually(lambda: pending(rpc) == 1 or held.done(), every=0.01)
                 with no_stall(0.3):
                     if held.done():
-                        raise MissedWindow("the change was through before the revocation was sent")
+                        holding.check()
+                        pytest.fail(f"the flood has not held the change back: {held.result().text}")
                     assert server.admin.rpc("DeletePrincipal" if revoked == "key" else "EndSessions", principal=eve.principal).status == 200
             finally:
                 is_over.set()

@@ -36,9 +36,13 @@ def start_with_task(scene: Scene, **fields: Any) -> Any:
 
 
 def poll_activity_within(window: Window, scene: Scene) -> Any:
-    """Polls for an activity that is gone at the end of the window."""
-    while not (task := scene.poll_once(timeout=3, kind="Activity")).task_token:
-        window.check()
+    """Polls for an activity that is gone at the end of the window. Only a late poll or a stall explains that it does not come."""
+    window.check()
+    with responsive(scene.client, seconds=window.seconds_left() / 2):
+        task = scene.poll_once(timeout=3, kind="Activity")
+        while not task.task_token and window.seconds_left() > 0:
+            task = scene.poll_once(timeout=3, kind="Activity")
+    assert task.task_token, "the poll was in time and nothing stalled, but it got no activity"
     return task
 
 

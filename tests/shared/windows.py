@@ -49,6 +49,9 @@ class Window:
     def check(self) -> None:
         _check(self._what, time.monotonic() - self._began, self._seconds)
 
+    def seconds_left(self) -> float:
+        return self._began + self._seconds - time.monotonic()
+
     def __enter__(self) -> Self:
         return self
 

@@ -11,7 +11,7 @@ const { test } = require('node:test');
 const { Job, Queue, Worker } = require('bullmq');
 const { steadfast } = require('..');
 const { HandOver, elapsed } = require('../src/hand-over');
-const { MissedWindow, withTimeWindow } = require('../../../tests/shared/node');
+const { StallMeter, withTimeWindow } = require('../../../tests/shared/node');
 const { eventually, next, scene, url } = require('./support');
 
 const HOUR = 3_600_000;
@@ -35,15 +35,29 @@ function busyProcess(t, name, lockMs, concurrency = 1, ...flags) {
   return { child, file, heard, hears, end };
 }
 
-/** Waits for a condition, and for a later commit. A machine that takes longer than the job's first lock has missed the time window. */
-function beforeLockEnds(queue, id, lockMs, condition) {
+/** Measures stalls until the test ends. The probe is a commit, so a stall of the disk counts. */
+function measureStalls(t) {
+  // This hook must run before the one that closes the queue.
+  t.after(() => stalls.stop());
+  const { queue } = scene(t);
+  let probes = 0;
+  const stalls = new StallMeter(() => queue.setGlobalConcurrency(++probes));
+  return stalls;
+}
+
+/** A job passes about six times from one process to another within its lock. If the lock is over first, one of these has stalled. */
+const lockHasEnded = (stalls, what, lockedAt, lockMs) => stalls.errorForLate(what, lockedAt, lockMs / 6);
+
+/** Waits for a condition, and for a later commit. Both must come within the job's first lock. */
+function beforeLockEnds(stalls, queue, id, lockMs, condition) {
   let lockedAt;
   return eventually(async () => {
     const holds = condition();
     // This commit is a barrier: the server has then applied the marks and renewals from before the condition was read.
     await queue.updateJobProgress(id, 0);
     lockedAt ??= (await queue.getJob(id)).processedOn;
-    if (lockedAt && Date.now() > lockedAt + lockMs) throw new MissedWindow(`the lock of job ${id} may have ended before ${condition}`);
+    const ageMs = lockedAt ? Date.now() - lockedAt : 0;
+    if (ageMs > lockMs) throw lockHasEnded(stalls, `the lock of job ${id} has ended before ${condition}`, performance.now() - ageMs, lockMs);
     return holds;
   }, String(condition));
 }
@@ -75,13 +89,14 @@ test('a job that a blocked process has got with its last report does not stall, 
     const { file, hears, end } = busyProcess(t, name, lockMs);
     const [first, { id }] = await queue.addBulk([{ name: 'blocks afterwards', data: file }, { name: 'mail' }]);
     await waits(queue);
-    const lockEnd = performance.now() + lockMs;
+    const stalls = measureStalls(t);
+    const resumedAt = performance.now();
     await queue.resume();
     await hears('blocks');
-    const isLate = () => performance.now() > lockEnd;
+    const isLate = () => performance.now() > resumedAt + lockMs;
     await eventually(() => isLate() || first.isCompleted());
     const state = await queue.getJobState(id);
-    if (isLate()) throw new MissedWindow('the first lock may have ended before its report');
+    if (isLate()) throw lockHasEnded(stalls, 'the first lock may have ended before its report', resumedAt, lockMs);
     assert.equal(state, 'active');
     worker(async () => {}, { ...STRICT, lockDuration: HOUR });
     await assertRanOnce(queue, id);
@@ -110,20 +125,21 @@ for (const [how, before, ...flags] of [['at its start', 0], ['with its reports',
     const names = [...Array(before).fill('gathers'), 'blocks', 'sibling', 'sibling'];
     const jobs = await queue.addBulk(names.map((name) => ({ name, data: busy.file })));
     const [blocker, ...siblings] = jobs.slice(before);
+    const stalls = measureStalls(t);
     await queue.resume();
     // The lock of the first job ends first.
-    await beforeLockEnds(queue, jobs[0].id, lockMs, () => busy.heard.includes('blocks'));
-    return { ...busy, queue, worker, blocker, siblings };
+    await beforeLockEnds(stalls, queue, jobs[0].id, lockMs, () => busy.heard.includes('blocks'));
+    return { ...busy, stalls, queue, worker, blocker, siblings };
   }
 
   test(`jobs that a worker gets ${how} behind one that blocks it do not stall, and do not begin there`, (t) =>
     withTimeWindow(t.name, async (scale) => {
       const lockMs = 3000 * scale;
-      const { queue, worker, end, blocker, siblings } = await blockedSiblings(t, lockMs);
+      const { stalls, queue, worker, end, blocker, siblings } = await blockedSiblings(t, lockMs);
       worker(async () => {}, { ...STRICT, lockDuration: HOUR });
       // The server looks for missing reports every 100 ms (docs/reference/job-protocol.md#idle-workers has their timeout).
       const marksDueAt = Date.now() + Math.min(lockMs / 2, 2000) + 100;
-      await beforeLockEnds(queue, blocker.id, lockMs, () => Date.now() > marksDueAt);
+      await beforeLockEnds(stalls, queue, blocker.id, lockMs, () => Date.now() > marksDueAt);
       for (const { id } of siblings) await assertRanOnce(queue, id);
       await eventually(() => blocker.isFailed());
       assert.equal((await end()).at(-1), 'ran blocks');
@@ -194,8 +210,9 @@ for (const what of ['blocks', 'kills']) {
       const lockMs = 1000 * scale;
       const { child, file, heard } = busyProcess(t, name, lockMs);
       await waits(queue);
+      const stalls = measureStalls(t);
       const { id } = await queue.add(what, file);
-      await beforeLockEnds(queue, id, lockMs, () => child.signalCode === 'SIGKILL' || heard.includes('blocks'));
+      await beforeLockEnds(stalls, queue, id, lockMs, () => child.signalCode === 'SIGKILL' || heard.includes('blocks'));
       const [job] = await next(worker(async () => {}, { ...STRICT, lockDuration: HOUR }), 'failed');
       assert.equal(job.failedReason, 'job stalled more than allowable limit');
     }));

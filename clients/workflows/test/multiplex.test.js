@@ -23,7 +23,11 @@ async function openStream(stage, server, authorization) {
   const stream = new CallStream(openSession(stage, server), authorization, ignore);
   // The stream stays open, however long the test takes.
   stream.retire = ignore;
-  await stage.within(4000, () => until(() => stream.state !== 'opening'));
+  const began = performance.now();
+  const stalls = await stage.stallsDuring(() => until(() => stream.state !== 'opening'), server);
+  // The client gives an opening up after 5 seconds. It takes two round trips, each with two halves.
+  if (performance.now() - began >= 4000)
+    throw stalls.errorForLate('the stream took 4 s to open', began, 1000);
   return stream;
 }
 

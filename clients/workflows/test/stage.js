@@ -2,8 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { setTimeout } from 'node:timers/promises';
-import { MissedWindow, until } from '../../../tests/shared/node/index.js';
+import { MissedWindow, StallMeter, until } from '../../../tests/shared/node/index.js';
 import { connect, serve, workflow } from '../dist/index.js';
 import { startProxy } from './server.js';
 
@@ -170,20 +169,15 @@ export class Stage {
     if (elapsed >= ms) throw new MissedWindow(`its setup took ${elapsed} ms, and had ${ms} ms`);
   }
 
-  /** Runs `work`, and returns the longest time for which this process heard nothing from the server meanwhile. It asks without the SDK. */
-  async longestStall(work) {
-    let isDone = false;
-    let longest = 0;
-    const probe = async () => {
-      while (!isDone) {
-        const start = performance.now();
-        await (await fetch(`${this.server.url}/healthz`)).text();
-        await setTimeout(50);
-        longest = Math.max(longest, performance.now() - start);
-      }
-    };
-    await Promise.all([probe(), work().finally(() => (isDone = true))]);
-    return Math.round(longest);
+  /** Runs `work`, and returns a meter with the stalls of this process and the server meanwhile. It asks without the SDK. */
+  async stallsDuring(work, server = this.server) {
+    const stalls = new StallMeter(async () => (await fetch(`${server.url}/healthz`)).text());
+    try {
+      await work();
+    } finally {
+      await stalls.stop();
+    }
+    return stalls;
   }
 
   defer(cleanUp) {

@@ -367,7 +367,7 @@ suite('long steps', (it) => {
       );
     };
     const hasLostTask = async () => (await stage.events('workflowTaskTimedOut')).length > 0;
-    const stall = await stage.longestStall(async () => {
+    const stalls = await stage.stallsDuring(async () => {
       const handle = await stage.start((ctx) => stage.step(ctx, 'long', () => end), {
         taskTimeout,
       });
@@ -375,6 +375,7 @@ suite('long steps', (it) => {
       end.open('done');
       assert.equal(await handle.result(), 'done');
     });
+    const stall = stalls.longest();
     // This holds however slow the machine is.
     assert.deepEqual(stage.ran, ['long']);
     // A heartbeat has a third of the timeout to arrive, and may meet one stall here and one in the server.

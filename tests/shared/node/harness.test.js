@@ -6,7 +6,7 @@ const { mkdtempSync, rmSync, writeFileSync } = require('node:fs');
 const { tmpdir } = require('node:os');
 const { join } = require('node:path');
 const { after, test } = require('node:test');
-const { MissedWindow, freePort, spawnGuarded, startServer, until, withTimeWindow } = require('.');
+const { MissedWindow, StallMeter, freePort, spawnGuarded, startServer, until, withTimeWindow } = require('.');
 
 const folder = mkdtempSync(join(tmpdir(), 'harness-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -51,6 +51,21 @@ test('a server ends when its test is killed', async () => {
 test('a wait fails at its timeout, and at the first error', async () => {
   await assert.rejects(until(() => false, 'rain', 20), /timed out waiting for rain/);
   await assert.rejects(until(() => assert.fail('wrong')), { message: 'wrong' });
+});
+
+test('late work is a missed window only after a stall that is long enough, and that came during the work', async () => {
+  const began = performance.now();
+  let answer;
+  const stalls = new StallMeter(() => new Promise((resolve) => (answer = resolve)));
+  await until(() => stalls.longest() >= 200);
+  const stopped = stalls.stop();
+  answer();
+  await stopped;
+  assert.ok(stalls.errorForLate('late', began, 200) instanceof MissedWindow);
+  for (const error of [stalls.errorForLate('late', began, 3_600_000), stalls.errorForLate('late', performance.now() + 3_600_000, 200)]) {
+    assert.ok(!(error instanceof MissedWindow));
+    assert.match(error.message, /^late, and no stall of the machine explains that/);
+  }
 });
 
 test('only a missed window begins a test again, with a line for each repeat, and not for ever', async (t) => {

@@ -13,6 +13,13 @@ export interface Server {
 
 export class MissedWindow extends Error {}
 
+export class StallMeter {
+  constructor(probe: () => unknown);
+  stop(): Promise<void>;
+  longest(since?: number): number;
+  errorForLate(what: string, since: number, stallMs: number): Error;
+}
+
 export const TIMEOUT_MS: number;
 
 export function binary(): string;
