@@ -9,7 +9,6 @@ import commands as c
 from client import eventually
 from deadlines import responsive
 from http_api import repeating, request
-from leases import check_no_fence
 from members import PATIENCE, patiently
 from scene import Scene
 
@@ -40,7 +39,7 @@ def give_activities(w, worker):
     return ids
 
 
-def test_all_nodes_know_a_worker_of_one_node(cluster):
+def test_all_nodes_know_a_worker_of_one_node(cluster, leases):
     nodes = cluster.start(3)
     w, worker = Scene(nodes[0].client()), nodes[2].client()
     ids = give_activities(w, worker)
@@ -52,7 +51,7 @@ def test_all_nodes_know_a_worker_of_one_node(cluster):
             explanations = [why(node, id) for id in ids]
             stuck_count = stuck(node)
         # A fenced node forgets its workers.
-        check_no_fence(cluster)
+        leases.check_no_fence()
         assert [poller.identity for poller in described.pollers] == ["busy"]
         assert {it["reason"] for it in explanations} == {"REASON_ACTIVITY_RUNS"}
         assert stuck_count == 0
@@ -70,7 +69,7 @@ def test_all_nodes_know_a_worker_of_one_node(cluster):
         patiently(lambda: is_gone(node))
 
 
-def test_tasks_are_not_without_a_worker_while_another_node_has_one(cluster):
+def test_tasks_are_not_without_a_worker_while_another_node_has_one(cluster, leases):
     here, there = cluster.start(2)
     w, worker = Scene(here.client()), there.client()
     for number in range(2 * COUNT):
@@ -78,7 +77,7 @@ def test_tasks_are_not_without_a_worker_while_another_node_has_one(cluster):
     Scene(worker).poll({"name": w.queue}, PATIENCE)
 
     def has(without_worker):
-        check_no_fence(cluster)
+        leases.check_no_fence()
         scrapes = [request("GET", "/metrics", address=node.http_address).text for node in (here, there)]
         found = re.findall(rf"tasks_without_worker{{.*{w.queue[3:]}.*}} (\d+)", "".join(scrapes))
         assert found and sum(map(int, found)) == without_worker

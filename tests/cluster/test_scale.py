@@ -6,7 +6,6 @@ from functools import partial
 
 import peer_calls as load
 from deadlines import responsive
-from leases import same_members
 from members import patiently
 from scene import Scene
 
@@ -15,20 +14,20 @@ RELEASED_INDEX = """DROP INDEX steadfast.executions_wake_slot;
     CREATE INDEX executions_wake ON steadfast.executions (wake_at, run_id) WHERE wake_at IS NOT NULL"""
 
 
-def test_a_workflow_needs_at_most_14_peer_calls_wherever_the_workers_are(cluster):
+def test_a_workflow_needs_at_most_14_peer_calls_wherever_the_workers_are(cluster, leases):
     nodes = cluster.start(NODES)
     for polled, pollers in [(nodes[:1], 8), (nodes, 1)]:
-        with same_members(cluster), load.workers(polled, pollers) as queue:
+        with leases.same_members(), load.workers(polled, pollers) as queue:
             calls = load.calls_for_a_workflow(nodes, WORKFLOWS, partial(load.run_workflows, polled, queue, WORKFLOWS, 24))
         print(len(polled), "nodes with", pollers, "pollers:", calls)
         assert calls["forwarded_call"] > 1
         assert sum(calls.values()) <= 14
 
 
-def test_a_poll_finds_the_urgent_tasks_of_all_nodes_first_and_may_move(cluster):
+def test_a_poll_finds_the_urgent_tasks_of_all_nodes_first_and_may_move(cluster, leases):
     nodes = cluster.start(4)
     w = Scene(nodes[0].client())
-    with same_members(cluster):
+    with leases.same_members():
         ids = {key: {load.start(w.client, w.queue, priority={"priority_key": key}) for _ in range(8)} for key in (5, 1)}
         load.await_backlog(nodes[0], w.queue, 16)
         clients = [node.client() for node in nodes]

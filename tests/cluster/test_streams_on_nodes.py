@@ -2,7 +2,6 @@
 
 import grpc
 from client import Client, eventually
-from leases import same_members
 from scene import Scene
 from stream_calls import WAIT, Stream, texts_of
 
@@ -15,12 +14,12 @@ def append(stream, text, sequence):
     return eventually(lambda: stream.append(text, producer=producer), despite=(grpc.RpcError,))
 
 
-def test_streams_outlive_their_node_and_go_with_their_owners(cluster):
+def test_streams_outlive_their_node_and_go_with_their_owners(cluster, leases):
     first, second, third = cluster.start(3)
     writing, reading = Client(first.address), Client(second.address)
     scenes = [Scene(first.client()) for _ in range(OWNERS)]
     streams = []
-    with same_members(cluster):
+    with leases.same_members():
         for w in scenes:
             w.start()
             writer, reader = Stream(writing, workflow_id=w.id), Stream(reading, workflow_id=w.id)
@@ -28,7 +27,7 @@ def test_streams_outlive_their_node_and_go_with_their_owners(cluster):
             append(writer.create(), "a", 0)
             assert texts_of(page.result()) == ["a"]
             streams.append((w, writer, reader, page.result().next_offset))
-    with same_members(cluster, but=[third]):
+    with leases.same_members(but=[third]):
         third.child.kill()
         for w, writer, reader, offset in streams:
             assert append(writer, "a", 0).repeated

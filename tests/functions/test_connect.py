@@ -6,7 +6,6 @@ from contextlib import contextmanager, suppress
 
 import pytest
 from client import eventually
-from leases import same_members
 from shop import PATIENCE, Shop
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
@@ -142,11 +141,11 @@ def test_a_close_has_the_reason_after_which_go_connects_again(shop):
             receive(socket)
 
 
-def test_a_reply_counts_on_another_node_than_its_call(cluster, tmp_path):
+def test_a_reply_counts_on_another_node_than_its_call(cluster, leases, tmp_path):
     one, other = cluster.start(2)
     shop = Shop(one, tmp_path)
     # The second socket never says that it is ready, so it gets no call.
-    with same_members(cluster), greeted(one) as called, greeted(other, worker_manual_readiness_ack=True) as replying:
+    with leases.same_members(), greeted(one) as called, greeted(other, worker_manual_readiness_ack=True) as replying:
         assert [receive(called).kind, receive(replying).kind] == [wire.GATEWAY_CONNECTION_READY] * 2
         event = shop.send("f")
 
@@ -162,10 +161,10 @@ def test_a_reply_counts_on_another_node_than_its_call(cluster, tmp_path):
     assert shop.result(event) == 7
 
 
-def test_a_worker_gets_no_call_of_a_run_that_another_node_has_canceled(cluster, tmp_path):
+def test_a_worker_gets_no_call_of_a_run_that_another_node_has_canceled(cluster, leases, tmp_path):
     one, _ = cluster.start(2)
     shop = Shop(one, tmp_path)
-    with same_members(cluster) as check, greeted(one, max_worker_concurrency=1) as socket:
+    with leases.same_members() as check, greeted(one, max_worker_concurrency=1) as socket:
         receive(socket)
         shop.send("f")
         call = take_call(socket)

@@ -7,7 +7,6 @@ from http.client import HTTPConnection
 
 import pytest
 from client import eventually
-from leases import same_members
 from members import Relay
 from postgres import program
 from shop import PATIENCE, App, Shop
@@ -35,14 +34,14 @@ def test_a_worker_leaves_a_silent_node(cluster, tmp_path):
         assert shop.result(shop.send("double", n=2)) == 4
 
 
-def test_a_worker_is_asked_to_move_only_when_it_has_no_call(cluster, tmp_path):
+def test_a_worker_is_asked_to_move_only_when_it_has_no_call(cluster, leases, tmp_path):
     node, _ = cluster.start(2, YOUNG)
     shop = Shop(node, tmp_path)
     # It registers the function, so that the call waits for the next worker.
     with greeted(node, worker_manual_readiness_ack=True) as socket:
         receive(socket)
     event = shop.send("f")
-    with same_members(cluster), ExitStack() as stack:
+    with leases.same_members(), ExitStack() as stack:
 
         def connect_and_take():
             socket = stack.enter_context(greeted(node))

@@ -6,7 +6,6 @@ import pytest
 from attached_shop import open_app
 from client import eventually
 from conftest import OwnShop
-from leases import check_no_fence
 from own_server import Server
 from shop import PATIENCE, Shop
 
@@ -96,65 +95,65 @@ def test_a_stop_waits_no_longer_than_the_operator_allows(alone, tmp_path):
 PATIENT = {"--dynamic-config-value": 'functions.drainTimeout="1h"'}
 
 
-def await_without_fence(cluster, condition):
+def await_without_fence(leases, condition):
     """The calls of a fenced node are made again, as after a crash."""
 
     def check():
         is_met = condition()
-        check_no_fence(cluster)
+        leases.check_no_fence()
         return is_met
 
     eventually(check, PATIENCE)
 
 
-def await_clean_exit(cluster, node):
-    await_without_fence(cluster, lambda: node.child.poll() is not None)
+def await_clean_exit(leases, node):
+    await_without_fence(leases, lambda: node.child.poll() is not None)
     assert node.child.returncode == 0
 
 
 @pytest.mark.parametrize("connects", [False, True])
-def test_a_node_that_leaves_keeps_only_the_shards_with_calls(cluster, tmp_path, connects):
+def test_a_node_that_leaves_keeps_only_the_shards_with_calls(cluster, leases, tmp_path, connects):
     leaving, staying, _ = cluster.start(3, PATIENT)
     shop, release = Shop(leaving, tmp_path), tmp_path / "release"
     try:
         apps = [shop.open(connects=connects)]
         events = shop.send_all([{"name": "held", "data": {"until": str(release)}}] * (5 if connects else 40))
-        await_without_fence(cluster, lambda: len(apps[0].logged("held")) == len(events))
+        await_without_fence(leases, lambda: len(apps[0].logged("held")) == len(events))
         leaving.child.terminate()
-        await_without_fence(cluster, lambda: WAITING in leaving.log() and "handing shards over" in leaving.log().split(WAITING)[1])
+        await_without_fence(leases, lambda: WAITING in leaving.log() and "handing shards over" in leaving.log().split(WAITING)[1])
         assert leaving.child.poll() is None
         release.touch()
-        await_clean_exit(cluster, leaving)
+        await_clean_exit(leases, leaving)
         shop.server = staying
         apps.append(shop.open(connects=connects))
         for event in events:
             shop.result(event)
-        check_no_fence(cluster)
+        leases.check_no_fence()
         assert sum(len(app.logged("held")) for app in apps) == len(events)
     finally:
         shop.close()
 
 
-def test_the_calls_that_wait_for_a_worker_do_not_begin_on_a_node_that_leaves(cluster, tmp_path):
+def test_the_calls_that_wait_for_a_worker_do_not_begin_on_a_node_that_leaves(cluster, leases, tmp_path):
     staying, leaving = cluster.start(2, PATIENT)
     shop, first, never = Shop(staying, tmp_path), tmp_path / "first", tmp_path / "never"
     try:
         # The worker takes five calls at a time.
         app = shop.open(connects=True)
         shop.send_all([{"name": "held", "data": {"until": str(first)}}] * 5)
-        await_without_fence(cluster, lambda: len(app.logged("held")) == 5)
+        await_without_fence(leases, lambda: len(app.logged("held")) == 5)
         for event in shop.send_all([{"name": "held", "data": {"until": str(never)}}] * 4):
             shop.why(event, "FUNCTION_RUNS")
         leaving.child.terminate()
-        await_without_fence(cluster, lambda: leaving.child.poll() is not None or WAITING in leaving.log())
+        await_without_fence(leases, lambda: leaving.child.poll() is not None or WAITING in leaving.log())
         first.touch()
-        await_clean_exit(cluster, leaving)
-        await_without_fence(cluster, lambda: len(app.logged("held")) == 9)
+        await_clean_exit(leases, leaving)
+        await_without_fence(leases, lambda: len(app.logged("held")) == 9)
     finally:
         shop.close()
 
 
-def test_a_node_that_joins_gets_a_shard_when_its_calls_have_ended(cluster, tmp_path):
+def test_a_node_that_joins_gets_a_shard_when_its_calls_have_ended(cluster, leases, tmp_path):
     [first] = cluster.start(1, PATIENT)
     shop, release = Shop(first, tmp_path), tmp_path / "release"
     try:
@@ -163,12 +162,12 @@ def test_a_node_that_joins_gets_a_shard_when_its_calls_have_ended(cluster, tmp_p
         events = hold(shop, app, release, 20)
         cluster.add(PATIENT).await_readiness()
         # The shards without calls have moved, so the others were due, too.
-        await_without_fence(cluster, lambda: "handing shards over" in first.log())
+        await_without_fence(leases, lambda: "handing shards over" in first.log())
         release.touch()
         cluster.await_shares(32, 32)
         for event in events:
             shop.result(event)
-        check_no_fence(cluster)
+        leases.check_no_fence()
         assert len(app.logged("held")) == len(events)
     finally:
         shop.close()

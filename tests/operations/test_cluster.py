@@ -12,7 +12,6 @@ from client import eventually, refused, value_of
 from commands import fail
 from deadlines import responsive
 from history import attributes
-from leases import same_members
 from nodes import on_duty, start_secured
 from receivers import Webhook
 from scene import Scene
@@ -152,26 +151,26 @@ def quotas_and_counts_are_those_of_all_nodes(nodes):
         pytest.param([quotas_and_counts_are_those_of_all_nodes], id="quotas"),
     ],
 )
-def test_it_does_not_matter_which_node_a_client_reaches(cluster, parts):
+def test_it_does_not_matter_which_node_a_client_reaches(cluster, leases, parts):
     nodes = start_secured(cluster)
-    with same_members(cluster) as check:
+    with leases.same_members() as check:
         for node in nodes:
             node.admin = CheckingCaller(node.admin, check)
         for part in parts:
             part(nodes)
 
 
-def test_one_node_sends_each_alert_and_the_next_one_goes_on(cluster):
+def test_one_node_sends_each_alert_and_the_next_one_goes_on(cluster, leases):
     with closing(Webhook()) as hook:
         nodes = start_secured(cluster, {"--alert-after": "200ms", "--alert-webhook": hook.url})
-        with same_members(cluster):
+        with leases.same_members():
             # One after the other, so that only a write can cause each search. Most are on nodes that are not on duty.
             for count, error in enumerate("abc", 1):
                 Scene(nodes[0].admin).begin(fail(error))
                 hook.wait_for("Failed", count=count)
             first = on_duty(nodes)
         nodes.remove(first)
-        with same_members(cluster, but=[first]):
+        with leases.same_members(but=[first]):
             first.child.terminate()
             first.child.wait()
             Scene(nodes[0].admin).begin(fail("the last one"))

@@ -85,6 +85,7 @@ class Cluster:
         self.postgres, self.folder, self.nodes = postgres, folder, []
         self.database = postgres.create_database()
         self.url = postgres.url(self.database)
+        self.on_add = lambda node: None
 
     def sql(self, statement):
         return self.postgres.sql(statement, self.database)
@@ -93,6 +94,7 @@ class Cluster:
         """Starts a node with these flags, and does not wait for it. A flag without a value has True."""
         log = self.folder / f"node-{len(self.nodes)}.log"
         self.nodes.append(Node(self.url, log, options, **process))
+        self.on_add(self.nodes[-1])
         return self.nodes[-1]
 
     def start(self, count, options={}):

@@ -1,6 +1,7 @@
 """A pytest plugin with the marks by which the table of suites divides a folder's cases among the tiers, and with PostgreSQL's fixtures."""
 
 import sys
+from contextlib import closing
 
 import pytest
 from members import Cluster
@@ -48,3 +49,13 @@ def cluster(postgres, tmp_path):
     cluster = Cluster(postgres, tmp_path)
     yield cluster
     cluster.end()
+
+
+@pytest.fixture
+def leases(cluster):
+    """Judges the fences in `cluster`, by the stalls that it has measured."""
+    # The environment of the old SDK also loads this plugin, and lacks the packages of that module.
+    from leases import Leases
+
+    with closing(Leases(cluster)) as leases:
+        yield leases

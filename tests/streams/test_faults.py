@@ -7,7 +7,6 @@ from contextlib import contextmanager
 import pytest
 from client import PATIENCE, eventually
 from http_api import repeating
-from leases import same_members
 from own_server import Server
 from secured import ADMIN_KEY, ADMIN_PASSWORD
 from sites import Sites
@@ -93,11 +92,11 @@ def test_the_javascript_client_outlasts_a_stop(tmp_path, live):
                 restart(signal.SIGTERM)
 
 
-def test_readers_on_all_nodes_outlast_takeovers(cluster):
+def test_readers_on_all_nodes_outlast_takeovers(cluster, leases):
     nodes = cluster.start(3, {"--auth": True, "--admin-key": ADMIN_KEY, "--admin-password": ADMIN_PASSWORD})
     admin = {"authorization": f"Bearer {ADMIN_KEY}"}
     writers, followers, staying = [], [], []
-    with same_members(cluster, but=nodes[1:]):
+    with leases.same_members(but=nodes[1:]):
         # With so many streams, it is likely that each node has some.
         for index in range(9):
             stream = Stream(nodes[0], headers=admin).create(send=repeating)
