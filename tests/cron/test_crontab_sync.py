@@ -103,13 +103,26 @@ def test_a_start_drops_the_runs_that_the_file_no_longer_wants(cron):
     assert dropped["outcome"] == cron.run(commented)["outcome"] == "RUN_OUTCOME_CANCELED"
 
 
+def await_runners(cron, count):
+    """If the farewell of a runner is late, the server lists it until its lease is over."""
+    eventually(lambda: len(cron.job("crontabs", "clients").get("clients", [])) == count)
+
+
+def retire(cron, path):
+    done = cron.cli("cron", path, "--retire")
+    assert (done.returncode, done.stderr) == (0, "")
+    return done.stdout
+
+
 def test_a_retirement_ends_the_jobs_that_have_lost_their_runner(cron):
     path = cron.write(lines("true"))
     assert cron.start(path).terminate() == 0
     cron.trigger(cron.ids()[0])
     eventually(lambda: cron.job("cron-crontab", "take", token="lost", worker="lost", lockMs=600_000).get("jobs"))
-    eventually(lambda: cron.cli("cron", path, "--retire").returncode == 0)
-    assert open_jobs(cron) == 0
+    assert open_jobs(cron) == 1
+    await_runners(cron, 0)
+    assert retire(cron, path) == "The schedules of the crontab crontab are deleted.\n"
+    assert (cron.ids(), open_jobs(cron)) == ([], 0)
 
 
 def test_copies_that_start_together_are_one_crontab_and_other_files_are_not(cron):
@@ -122,9 +135,9 @@ def test_copies_that_start_together_are_one_crontab_and_other_files_are_not(cron
     assert "stop it first" in cron.cli("cron", paths[2], "--retire").stderr
     runners[2].terminate()
     paths[2].unlink()
-    # If its farewell is late, the server lists the runner until its lease is over.
-    eventually(lambda: cron.cli("cron", paths[2], "--retire").returncode == 0)
-    assert len(cron.ids()) == 3
+    await_runners(cron, 2)
+    retire(cron, paths[2])
+    assert sorted(cron.log(cron.run(line)) for line in cron.ids()) == [[], [], ["same"]]
 
 
 def test_a_deleted_or_changed_schedule_is_repaired(cron):

@@ -57,7 +57,9 @@ def test_with_a_codec(deploy_of, sdk):
 def test_with_encoded_failures(deploy_of, sdk):
     report, broken = judge(deploy_of(sdk, FEW, CODEC="failures"))
     if sdk == "go":
-        assert blamed(report) <= broken
+        # This worker gets the weaker check, which misses renamed and appended activities (docs/reference/replay.md).
+        missed = {"ActivityRenamed", "ActivityAddedLast"}
+        assert (blamed(report), broken & missed) == (broken - missed, missed)
         assert any("weaker" in note for note in report["notChecked"])
     else:
         assert blamed(report) == broken

@@ -1,12 +1,10 @@
 """Messages that meet a run which is about to end, but whose workflow stays open."""
 
-from contextlib import suppress
-
 import commands as c
-import grpc
 import pytest
 import updates as u
 from client import refused, seconds, values_of
+from deadlines import before_timeout
 from scene import reset
 from windows import Window
 
@@ -72,11 +70,11 @@ def test_a_run_is_closing_only_during_one_task(w, end):
 
 def test_a_run_is_not_closing_after_that_task_has_timed_out(w, short):
     w.start(workflow_task_timeout=seconds(short))
-    with Window(short):
+    # The inner block sees the refusal first, and takes only a late NOT_FOUND for a missed window.
+    with refused("INVALID_ARGUMENT", "UnhandledCommand"), before_timeout(short):
         first = w.poll()
         w.signal("early")
-        with suppress(grpc.RpcError):
-            w.complete(first, c.complete())
+        w.complete(first, c.complete())
     w.wait_for("WorkflowTaskFailed")
     w.poll()
     assert w.poll().attempt == 2

@@ -3,9 +3,10 @@
 import uuid
 
 import commands
+import namespaces
 import pytest
-from client import eventually
-from scene import reset
+from client import Client, eventually
+from scene import Scene, reset
 from stream_calls import WAIT, Stream, texts_of
 
 pytestmark = pytest.mark.ours
@@ -142,10 +143,17 @@ def test_a_stream_belongs_to_the_chain_of_runs(client, w, stream):
     assert (texts_of(page), page.closed) == (["a", "b", "c"], True)
 
 
-def test_streams_are_listed_by_their_owner_and_are_no_workflows(client, w, stream):
+def test_streams_are_listed_by_their_owner_and_are_no_workflows():
+    # In a namespace of its own, the list of all workflows must have only the owner.
+    client = Client(namespace=f"streams-{uuid.uuid4().hex}")
+    namespaces.create(client)
+    w = Scene(client)
+    stream = Stream(client, workflow_id=w.id)
     w.start()
     for name in "ab":
         Stream(client, **{**stream.address, "name": name}).create()
     assert [info.address.name for info in stream("ListStreams").streams] == ["b", "a"]
-    assert client("CountWorkflowExecutions", query="WorkflowType = 'steadfast-sys-stream'").count == 0
+    assert [it.execution.workflow_id for it in client("ListWorkflowExecutions").executions] == [w.id]
+    assert client("CountWorkflowExecutions").count == 1
     assert stream("CreateStreamToken").token
+    w.close()
