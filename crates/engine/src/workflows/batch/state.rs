@@ -108,7 +108,7 @@ impl Machine for State {
             return Err(Rejection::AlreadyCompleted);
         }
         match input {
-            Input::Report(changes) => changes.into_iter().for_each(|change| step.change(change)),
+            Input::Report(changes) => record_until_closed(step, changes),
             Input::Live(page) => step.state.live = page,
             Input::Stop(reason) if step.state.stops_after_page() => {
                 step.change(ChangeKind::Stopping(reason));
@@ -117,12 +117,20 @@ impl Machine for State {
                 // The results of the unfinished page are only in memory.
                 let cursor = step.state.progress.cursor.clone();
                 let page = Page { cursor, listed: 0, ..step.state.live.clone() };
-                step.change(ChangeKind::Page(page));
-                step.change(ChangeKind::Failed(reason));
+                record_until_closed(step, [ChangeKind::Page(page), ChangeKind::Failed(reason)]);
             }
             Input::Deadline => {}
         }
         Ok(Reply::Done)
+    }
+}
+
+/// The page that a stop has waited for closes the operation, so what follows that page is left out.
+fn record_until_closed(step: &mut Step<'_, State>, changes: impl IntoIterator<Item = ChangeKind>) {
+    for change in changes {
+        if step.state.is_open() {
+            step.change(change);
+        }
     }
 }
 

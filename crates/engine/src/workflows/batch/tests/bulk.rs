@@ -138,3 +138,13 @@ fn a_second_stop_does_not_wait() {
     world.step(Input::Stop("really".to_owned()));
     assert!(world.state.as_ref().expect("an action").progress.is_closed());
 }
+
+#[test]
+fn a_stop_within_the_last_page_holds() {
+    let mut world = within_a_page();
+    world.step(Input::Stop("enough".to_owned()));
+    let page = ChangeKind::Page(Page { completed: 2, ..Page::default() });
+    world.step(Input::Report(vec![page, ChangeKind::Completed(true)]));
+    let shown = world.state.as_ref().expect("an action").describe();
+    assert_eq!((shown.state(), shown.complete_operation_count), (BatchOperationState::Failed, 2));
+}
