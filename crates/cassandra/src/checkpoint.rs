@@ -121,6 +121,7 @@ async fn sweep(tree: &Snapshot, rows_max: usize) -> Result<Vec<Entry>> {
 
 /// The checkpoint has begun with the entry at `position`, and ended with that at `end`.
 async fn trim(node: &Node, position: u64, end: u64) -> Result<()> {
+    assert!(position < end, "a checkpoint ends at {end}, but has begun at {position}");
     // A shard that is being handed over has missed the checkpoint, and needs the log until it has a new base.
     drop(node.database.in_time(node.lock_moves()).await?);
     node.log.set_first(position, end).await?;
@@ -129,6 +130,7 @@ async fn trim(node: &Node, position: u64, end: u64) -> Result<()> {
         return Err(node.end_as(End::Fenced));
     }
     let trimmed = lock(&node.progress).trimmed;
+    assert!(trimmed <= position, "the log is trimmed to {trimmed}, behind its checkpoint");
     node.log.trim(trimmed..position).await?;
     lock(&node.progress).trimmed = position;
     Ok(())

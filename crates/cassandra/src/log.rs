@@ -133,6 +133,7 @@ impl Log {
     }
 
     pub(crate) async fn set_first(&self, position: u64, checkpoint_end: u64) -> Result<()> {
+        assert!(position <= checkpoint_end, "a log would begin behind its checkpoint");
         let cell = Cell {
             key: FIRST,
             value: encode(&(position, checkpoint_end)),

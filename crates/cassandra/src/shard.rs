@@ -60,6 +60,8 @@ impl Shard {
     }
 
     pub(crate) fn apply(&mut self, update: Update) {
+        let of_update = (update.shard, update.tenure);
+        assert_eq!(of_update, (self.number, self.tenure), "an update is for another tenure");
         match update.checkpoint {
             Some(Checkpoint::Begin) => self.tree.freeze(),
             Some(Checkpoint::End(root)) => {

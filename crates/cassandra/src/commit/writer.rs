@@ -87,6 +87,8 @@ impl Writer {
     }
 
     fn answer(&mut self, verdicts: Vec<Result<u64>>) {
+        // After a timeout, the callers have had their answers.
+        assert!([0, verdicts.len()].contains(&self.group.len()), "a caller gets no verdict");
         self.admission.end_transaction(true);
         let mut stats = lock(&self.node.stats);
         let before = stats.batches;
@@ -180,9 +182,13 @@ impl Writer {
         }
         let mut shards = lock(&node.shards);
         for update in entry.updates {
-            shards.entry(update.shard).and_modify(|shard| shard.apply(update));
+            let Some(shard) = shards.get_mut(&update.shard) else {
+                unreachable!("shard {} has left during its commit", update.shard);
+            };
+            shard.apply(update);
         }
         let mut progress = lock(&node.progress);
+        assert_eq!(progress.confirmed, position, "two entries have one position in the log");
         progress.confirmed += rows.len() as u64;
         progress.new_rows += rows.len() as u64;
         progress.new_bytes += rows.iter().map(Bytes::len).sum::<usize>();

@@ -53,6 +53,9 @@ impl Entry {
 
     /// The one change that does the same as `older` and then this one.
     pub(super) fn over(self, older: &Self) -> Option<Self> {
+        assert_ne!(self.kind, Kind::Blob, "a blob is no change");
+        // A later deletion would cancel only the insertion, and the older row would come back.
+        debug_assert!(self.kind != Kind::Insert || older.is_deletion(), "{:?} exists", self.key);
         match (older.kind, self.kind) {
             (Kind::Insert, Kind::Delete | Kind::DeleteLazily) => None,
             (Kind::Insert, _) => Some(Self { kind: Kind::Insert, ..self }),
@@ -64,6 +67,7 @@ impl Entry {
 
 /// Both lists and the result are in the order of their keys.
 pub(super) fn merge(older: Vec<Entry>, newer: Vec<Entry>) -> Vec<Entry> {
+    debug_assert!(are_ordered(&older) && are_ordered(&newer), "entries are out of order");
     if newer.is_empty() {
         return older;
     }
@@ -78,6 +82,11 @@ pub(super) fn merge(older: Vec<Entry>, newer: Vec<Entry>) -> Vec<Entry> {
     }
     merged.extend(older);
     merged
+}
+
+/// Whether each key is greater than the one before it.
+pub(super) fn are_ordered(entries: &[Entry]) -> bool {
+    entries.is_sorted_by(|one, next| one.key < next.key)
 }
 
 pub(super) fn find<'a>(entries: &'a [Entry], key: &[u8]) -> Option<&'a Entry> {

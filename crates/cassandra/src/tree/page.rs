@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::entry::{Entry, Kind};
+use super::entry::{Entry, Kind, are_ordered};
 use crate::codec::decode;
 use crate::error::Result;
 
@@ -81,6 +81,15 @@ pub(super) struct Child {
     pub buffer: Vec<Entry>,
 }
 
+impl Child {
+    fn assert_sound(&self, next: Option<&Self>) {
+        let is_own = |key: &Bytes| self.first <= *key && next.is_none_or(|next| *key < next.first);
+        assert!(is_own(&self.first), "the children of a page are out of order");
+        assert!(are_ordered(&self.buffer), "the changes for a child are out of order");
+        assert!(self.buffer.iter().all(|it| is_own(&it.key)), "a change waits at another child");
+    }
+}
+
 /// All leaves have the same depth. No stored page is empty.
 #[derive(Debug, Clone, Serialize)]
 pub(super) enum Page {
@@ -117,6 +126,22 @@ impl Page {
             Encoded::Leaf(rows) => Self::Leaf(entries(rows)),
             Encoded::Inner(children) => Self::Inner(children.into_iter().map(child).collect()),
         })
+    }
+
+    /// Called before a page is written. A page never changes, so a wrong one would hide rows for ever.
+    pub(super) fn assert_sound(&self) {
+        assert!(self.first_key().is_some(), "a page is empty");
+        match self {
+            Self::Leaf(rows) => {
+                assert!(are_ordered(rows), "the rows of a leaf are out of order");
+                assert!(!rows.iter().any(Entry::is_deletion), "a leaf has a deletion");
+            }
+            Self::Inner(children) => {
+                for (index, child) in children.iter().enumerate() {
+                    child.assert_sound(children.get(index + 1));
+                }
+            }
+        }
     }
 
     pub(super) fn first_key(&self) -> Option<&Bytes> {

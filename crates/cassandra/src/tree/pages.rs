@@ -103,7 +103,12 @@ impl Pages {
 
     pub(crate) async fn blob(&self, blob: Blob) -> Result<Bytes> {
         let parts = concurrently(4, blob.pages().into_iter().map(|id| self.fetch(id)));
-        Ok(parts.await?.concat().into())
+        let value = parts.await?.concat();
+        if value.len() != blob.len {
+            let PageId { series, number } = blob.first;
+            return Err(unavailable(format!("the blob at page {series}/{number} is damaged")));
+        }
+        Ok(value.into())
     }
 
     /// Makes room in the cache, when pages are replaced.
@@ -168,6 +173,7 @@ impl<'a> Series<'a> {
     }
 
     pub(super) async fn write_page(&self, page: &Page) -> Result<Link> {
+        page.assert_sound();
         let bytes = encode(page);
         let id = self.write(vec![bytes.clone()]).await?;
         // The original would keep the memory of the pages that it was made from.

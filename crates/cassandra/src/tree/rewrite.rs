@@ -1,5 +1,6 @@
 //! Turns a tree and its changes into a new tree, which shares the pages that stay as they are.
 
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use futures_util::future::BoxFuture;
@@ -45,6 +46,7 @@ pub(crate) async fn rewrite(
         level = rewriter.write(Page::Inner(level)).await?;
     }
     let garbage = std::mem::take(&mut *lock(&rewriter.garbage));
+    debug_assert_eq!(BTreeSet::from_iter(&garbage).len(), garbage.len(), "a page is freed twice");
     Ok(Rewritten { root: level.pop().map(|child| child.link), garbage })
 }
 
@@ -106,6 +108,7 @@ impl Rewriter<'_> {
             let own = changes.split_off(changes.partition_point(|change| change.key < child.first));
             child.buffer = merge(std::mem::take(&mut child.buffer), own);
         }
+        assert!(changes.is_empty(), "an inner page has no child for some changes");
         let slots =
             concurrently(BRANCHES, children.into_iter().map(|child| self.flush_if_due(child)))
                 .await?;
@@ -182,7 +185,7 @@ impl Rewriter<'_> {
             }
         };
         let written = pages.into_iter().map(|page| async move {
-            let first = page.first_key().cloned().unwrap_or_default();
+            let Some(first) = page.first_key().cloned() else { unreachable!("a part is empty") };
             Ok(Child { first, link: self.series.write_page(&page).await?, buffer: Vec::new() })
         });
         concurrently(STATEMENTS, written).await

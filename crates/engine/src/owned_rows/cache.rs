@@ -185,13 +185,16 @@ impl Rows {
 
     /// The changes since the last call. The caller writes them with this commit.
     pub(crate) fn write(&mut self, commit: u64) -> Vec<(Bytes, Option<Bytes>)> {
+        assert!(!self.is_changed(), "a transaction is neither kept nor undone");
+        assert!(commit > self.durable, "commit {commit} is durable before it has its rows");
         let keys = std::mem::take(&mut self.unwritten);
         let write = |key: &Bytes| {
-            let slot = self.slots.get_mut(key)?;
+            let slot = self.slots.get_mut(key).filter(|slot| slot.commit == UNWRITTEN);
+            let Some(slot) = slot else { unreachable!("a changed row has left the cache") };
             slot.commit = commit;
-            Some((key.clone(), slot.value.clone()))
+            (key.clone(), slot.value.clone())
         };
-        let changes = keys.iter().filter_map(write).collect();
+        let changes = keys.iter().map(write).collect();
         if !keys.is_empty() {
             self.written.push_back((commit, keys));
         }
@@ -214,6 +217,7 @@ impl Rows {
 
     /// Notes that the store has all commits up to this one.
     pub(crate) fn set_durable(&mut self, durable: u64) {
+        assert!(durable >= self.durable, "commit {} is no longer durable", self.durable);
         self.durable = durable;
         // A read that has begun earlier may find the rows as they were. Only the slots say that this is out of date.
         while self.reading.is_none()
@@ -248,8 +252,14 @@ impl Rows {
 
     /// Takes the results of [`Self::begin_read`].
     pub(crate) fn end_read(&mut self, results: Vec<FoundRows>) {
-        for (query, found) in self.reading.take().unwrap_or_default().into_iter().zip(results) {
+        let Some(queries) = self.reading.take() else { unreachable!("no read is under way") };
+        assert_eq!(queries.len(), results.len(), "the store has answered other queries");
+        for (query, found) in queries.into_iter().zip(results) {
+            // A range without an answer would count as unread for ever.
+            assert_eq!(query.ranges.len(), found.len(), "the store has read other ranges");
             for (range, rows) in query.ranges.iter().zip(found) {
+                debug_assert!(rows.is_sorted_by(|a, b| a.0 < b.0), "the rows are out of order");
+                debug_assert!(rows.iter().all(|(key, _)| range.contains(key)), "a foreign row");
                 match rows.last() {
                     // Only a query for keys has this limit.
                     None if query.count_max == 1 => self.know(range.start.clone(), None),
@@ -273,6 +283,7 @@ impl Rows {
             self.complete.remove(&first);
             (start, end) = (start.min(first), end.max(last));
         }
+        assert!(start <= end, "a range of rows ends before it starts");
         self.complete.insert(start, end);
     }
 
@@ -285,6 +296,7 @@ impl Rows {
         if self.bytes() <= CACHE_BYTES {
             return;
         }
+        assert!(!self.is_changed(), "rows leave the cache during a transaction");
         // The start of a line stays known as empty. On PostgreSQL, a read there would pass all rows that were ever deleted.
         let gap = |(start, end): (&Bytes, &Bytes)| {
             let mut rows = self.slots.range::<Bytes, _>(start..end);

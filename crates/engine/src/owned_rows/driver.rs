@@ -78,6 +78,7 @@ impl Driver {
     pub(super) fn end_read(&mut self, results: Vec<FoundRows>) {
         self.rows.end_read(results);
         self.reads_ended += 1;
+        assert_eq!(self.reads_ended, self.reads_begun, "two reads of rows are under way");
     }
 
     pub(super) fn may_write(&self, durable: u64) -> bool {

@@ -51,9 +51,8 @@ impl Key {
 pub(crate) fn with_prefix(prefix: Bytes) -> Range<Bytes> {
     let mut end = prefix.to_vec();
     while end.pop_if(|last| *last == 0xFF).is_some() {}
-    if let Some(last) = end.last_mut() {
-        *last += 1;
-    }
+    let Some(last) = end.last_mut() else { unreachable!("a prefix of keys has no tag") };
+    *last += 1;
     prefix..end.into()
 }
 

@@ -45,7 +45,8 @@ impl Order {
 
     pub(super) fn remove(&mut self, seq: u64) {
         let Some(receiver) = self.receivers.remove(&seq) else { return };
-        self.lines.remove(&(receiver, seq));
+        let was_waiting = self.lines.remove(&(receiver, seq));
+        assert!(was_waiting, "message {seq} is missing in the queue of its receiver");
         self.ready.remove(&seq);
         let next = self.first(receiver);
         self.ready.extend(next);

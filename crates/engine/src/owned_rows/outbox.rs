@@ -163,6 +163,7 @@ impl Outbox {
                 self.under_way.insert(seq, size);
             }
         }
+        assert!(self.under_way.len() <= UNDER_WAY_MAX.0, "too many messages are under way");
         Ok(messages)
     }
 

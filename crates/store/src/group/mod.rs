@@ -187,7 +187,9 @@ impl<'a> Group<'a> {
         let run = match &write.row {
             Some(row) if write.begins() => self.begin(key, row, runs),
             row => {
-                let Some(run) = runs.get_mut(key.run_id) else { return };
+                let Some(run) = runs.get_mut(key.run_id) else {
+                    return assert!(!write.has_parts(), "a write to no run was admitted: {key:?}");
+                };
                 if let Some(row) = row {
                     self.update(run, key, row);
                 }
@@ -203,6 +205,7 @@ impl<'a> Group<'a> {
             change.snapshot = Some(snapshot);
         }
         if let Some(record) = &write.record {
+            assert_eq!(record.seq, run.last + 1, "a record out of order was admitted: {key:?}");
             run.last = record.seq;
             self.records.push((run.change, record));
         }
@@ -216,6 +219,7 @@ impl<'a> Group<'a> {
         row: &'a Row,
         runs: &'r mut Runs,
     ) -> &'r mut Run {
+        assert!(runs.get(key.run_id).is_none(), "a run begins twice: {key:?}");
         self.count(key.namespace, row, 1);
         let run = Run {
             key: key.clone(),
@@ -358,6 +362,7 @@ fn change_of<'c, 'a>(changes: &'c mut Vec<Change<'a>>, run: &mut Run) -> &'c mut
         run.change = changes.len();
         changes.push(Change::new(run_id, run.number, Kind::Update(0)));
     }
+    assert!(changes[run.change].remains(), "the run {run_id} changes after its deletion");
     &mut changes[run.change]
 }
 

@@ -105,7 +105,9 @@ impl Shards {
     }
 
     fn check_refused(&self, batch: &Batch) -> Result<(), StoreError> {
-        let Some(shard) = self.all.get(&batch.shard) else { return Ok(()) };
+        let Some(shard) = self.all.get(&batch.shard) else {
+            unreachable!("shard {} is unknown, but has passed its check", batch.shard);
+        };
         let mut run_ids = batch.writes.iter().map(|write| write.key.run_id);
         match run_ids.find(|run_id| shard.refused.contains(run_id)) {
             Some(refused) => Err(StoreError::conflict(refused, "an earlier write was refused")),
@@ -147,14 +149,21 @@ pub(super) fn check_writes<'a>(
     Ok(())
 }
 
+impl Write {
+    /// Whether it stores anything.
+    pub(super) fn has_parts(&self) -> bool {
+        self.record.is_some()
+            || self.snapshot.is_some()
+            || self.row.is_some()
+            || self.wake_at.is_some()
+            || !self.owned_rows.is_empty()
+    }
+}
+
 /// The last record after this write, if the write is allowed.
 fn check_write(write: &Write, stored: Stored<'_>) -> Result<Option<u64>, StoreError> {
     let refuse = |cause| Err(StoreError::conflict(write.key.run_id, cause));
-    let parts = write.record.is_some()
-        || write.snapshot.is_some()
-        || write.row.is_some()
-        || write.wake_at.is_some()
-        || !write.owned_rows.is_empty();
+    let parts = write.has_parts();
     if write.delete && parts {
         return refuse("a deletion with other parts");
     }
