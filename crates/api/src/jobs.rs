@@ -10,7 +10,6 @@ use engine::jobs::api::{Batch, Clients, Events, Operation, Outcome, operation, o
 use engine::jobs::request::OWN_SESSION;
 use engine::values::time::Timestamp;
 use engine::{Namespace, jobs};
-use node::peers::{ANY_IDS_LEVEL, BULK_LEVEL, ENDPOINTS_LEVEL, JOBS_LEVEL, RECURRING_LEVEL};
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::JobsResponse;
 use rpc::error::{CallError, WireError};
@@ -23,8 +22,6 @@ pub const OPERATIONS_MAX: usize = 1000;
 pub const SESSION_MAX: usize = 1000;
 /// The end of the year 2200, in milliseconds. Later times do not fit into a [`Timestamp`].
 const NOW_MAX: i64 = 7_289_654_400_000;
-/// Nodes below it know no flows in parts, and would let a parent run that is held.
-const FLOWS_LEVEL: u32 = ENDPOINTS_LEVEL;
 
 type Answer = Result<JobsResponse, WireError>;
 
@@ -119,22 +116,6 @@ async fn carry_out(
         // A reader must not create sets.
         vec![nothing_to_watch(first).await]
     } else {
-        frontend.node.check_level(JOBS_LEVEL, "job queues")?;
-        if batch.operations.iter().any(needs_flows_level) {
-            frontend.node.check_level(FLOWS_LEVEL, "flows in parts and copied jobs")?;
-        }
-        if batch.operations.iter().any(needs_recurring_level) {
-            frontend
-                .node
-                .check_level(RECURRING_LEVEL, "support for this operation, option or pattern")?;
-        }
-        if batch.operations.iter().any(jobs::needs_any_ids) {
-            frontend.node.check_level(ANY_IDS_LEVEL, "support for numeric or long job ids")?;
-        }
-        // An older node would ignore the guard.
-        if batch.guard.is_some() {
-            frontend.node.check_level(BULK_LEVEL, "guards of job operations")?;
-        }
         batch.payload_max = frontend.limits.blob_size_error as u64;
         let mut refusals = refusals.iter();
         batch.operations.retain(|_| refusals.next().is_some_and(Option::is_none));
@@ -195,22 +176,4 @@ fn check(batch: &Batch, allowed: &[Class]) -> Result<(), WireError> {
         return Ok(());
     };
     Err(WireError::invalid(mistake))
-}
-
-/// An older node would ignore the history of a copied job, and run it again.
-fn needs_flows_level(asked: &Operation) -> bool {
-    match &asked.kind {
-        Some(operation::Kind::StageFlow(_)) => true,
-        Some(operation::Kind::Add(job)) => job.history.is_some(),
-        Some(operation::Kind::AddMany(many)) => many.jobs.iter().any(|job| job.history.is_some()),
-        _ => false,
-    }
-}
-
-fn needs_recurring_level(asked: &Operation) -> bool {
-    match &asked.kind {
-        Some(operation::Kind::ChangeScheduler(_) | operation::Kind::Terminate(_)) => true,
-        Some(operation::Kind::UpsertScheduler(scheduler)) => jobs::needs_new_nodes(scheduler),
-        _ => false,
-    }
 }

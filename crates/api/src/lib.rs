@@ -6,7 +6,7 @@
 //!
 //! - [`table`]: a row for each RPC: which function serves it, and what it needs.
 //! - [`rule`]: what a call needs. [`admission`]: admits each call. [`authorization`]: checks the roles of its caller.
-//! - [`about`]: the subject of a call.
+//! - [`about`]: the subject of a call. [`levels`]: what it needs of the other nodes.
 //! - [`method`]: turns an encoded request into a framed answer.
 //! - [`forward`]: passes a call on to another node.
 //! - [`service`]: connects HTTP requests and methods. [`receive`]: reads messages. [`reply`]: writes answers.
@@ -28,6 +28,7 @@ mod call;
 pub mod diagnosis;
 mod forward;
 mod is_open;
+mod levels;
 mod listener;
 pub mod message_count;
 mod method;

@@ -5,8 +5,6 @@ use engine::execution::job_queue;
 use engine::search::search_attributes::{self, SearchAttributeType};
 use engine::values::limits::Limits;
 use engine::values::{cron, retry};
-use node::Node;
-use node::peers::RECURRING_LEVEL;
 use prost::Message;
 use proto::temporal::api::common::v1::link::workflow_event::Reference;
 use proto::temporal::api::common::v1::{
@@ -177,16 +175,6 @@ pub(crate) fn first_task_delay(
         ));
     }
     cron::Cron::validate(cron_schedule, now_ns).map_err(|e| WireError::invalid(e.to_string()))?;
-    Ok(())
-}
-
-/// A node that cannot read a cron schedule would end its chain.
-pub(crate) fn cron_level(cron_schedule: &str, node: &Node) -> Result<(), WireError> {
-    if !cron_schedule.is_empty()
-        && cron::Cron::parse(cron_schedule).is_ok_and(|cron| cron.needs_new_nodes())
-    {
-        node.check_level(RECURRING_LEVEL, "extended cron expressions")?;
-    }
     Ok(())
 }
 

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use futures_util::future::LocalBoxFuture;
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, LocalBoxFuture};
 use store::{Joining, Sink, View};
 
 use crate::address::CassandraAddress;
@@ -77,7 +78,10 @@ impl Keyspace {
     }
 
     /// The store's tasks run on the caller's runtime.
-    pub fn join<'a>(&'a self, joining: &'a Joining) -> Answer<'a, CassandraStore> {
+    pub fn join<'a>(
+        &'a self,
+        joining: &'a Joining,
+    ) -> BoxFuture<'a, Result<CassandraStore, CassandraError>> {
         Box::pin(async {
             self.check_restored()?;
             CassandraStore::join(Arc::clone(&self.database), joining, self.location.clone()).await
@@ -92,6 +96,11 @@ impl Keyspace {
             leases.read(&self.database, &state).await?;
             Ok((state.name.clone(), leases.view(&state)))
         })
+    }
+
+    /// The notes whose keys begin with `prefix`. It writes nothing, so it may miss one that only the log of a dead node has.
+    pub fn notes<'a>(&'a self, prefix: &'a str) -> Answer<'a, Vec<(String, Bytes)>> {
+        Box::pin(async { Ok(notes::scan(&*self.database.tables, prefix).await?) })
     }
 
     /// Gives all data at one moment to `sink`. Nodes may work meanwhile.

@@ -105,7 +105,7 @@ impl<'a> Fold<'a> {
     }
 
     fn reach(&mut self, seq: u64, state: Result<Execution, JournalError>) -> Result<(), Error> {
-        self.state = Some(state.map_err(|error| Error::damaged(seq, error))?);
+        self.state = Some(state.map_err(|error| Error::of_journal(seq, error))?);
         if self.seq() != seq {
             return Err(Error::damaged(seq, "the snapshot is of another record"));
         }
@@ -138,7 +138,7 @@ pub fn fold(
         let records = &mut behind.map(|(_, record)| record.clone());
         return Execution::load(key.kind, id, key.run_id, snapshot, records).map_err(|error| {
             let seq = if let JournalError::Decode { seq, .. } = error { seq } else { from.max(1) };
-            Error::damaged(seq, error)
+            Error::of_journal(seq, error)
         });
     }
     at_once(async {

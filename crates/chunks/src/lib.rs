@@ -28,6 +28,7 @@ mod schemas {
 }
 
 use bytes::Bytes;
+use engine::execution::JournalError;
 use store::StoreError;
 
 pub use copier::{Copier, Copies};
@@ -61,9 +62,16 @@ pub enum Error {
     Deleted,
     #[error("record {seq} is damaged: {cause}")]
     Damaged { seq: u64, cause: String },
+    /// See [`JournalError::is_of_newer_version`].
+    #[error(transparent)]
+    Newer(JournalError),
 }
 
 impl Error {
+    fn of_journal(seq: u64, error: JournalError) -> Self {
+        if error.is_of_newer_version() { Self::Newer(error) } else { Self::damaged(seq, error) }
+    }
+
     fn damaged(seq: u64, cause: impl std::fmt::Display) -> Self {
         Self::Damaged { seq, cause: cause.to_string() }
     }

@@ -103,7 +103,7 @@ impl Packer {
 
 /// A record's history is its first field. These bytes follow it.
 pub(crate) fn rest_of(record: &Record) -> Bytes {
-    Record { changes: record.changes.clone(), time: record.time, ..Record::default() }.encode()
+    Record { history: Bytes::new(), stored: None, ..record.clone() }.encode()
 }
 
 /// The chunks of an envelope that is being made.

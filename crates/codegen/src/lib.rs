@@ -4,6 +4,7 @@
 #![cfg(feature = "generate")]
 
 pub mod links;
+mod marks;
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -32,8 +33,8 @@ const API: [(&str, &str); 4] = [
     (".temporal", "::proto::temporal"),
 ];
 
-/// Writes the types to `formats.rs` in `OUT_DIR`, and the descriptors to `formats.bin`. `existing` gives the Rust paths of packages
-/// and messages that already have types.
+/// Writes the types to `formats.rs` in `OUT_DIR`, the descriptors to `formats.bin`, and the levels of journals to `marks.rs`.
+/// `existing` gives the Rust paths of packages and messages that already have types.
 ///
 /// # Errors
 /// A schema is invalid, or a file cannot be read or written.
@@ -46,8 +47,11 @@ pub fn generate(existing: &[(&str, &str)]) -> Result {
     println!("cargo::metadata=descriptor_set={}", descriptors.display());
     println!("cargo::rerun-if-changed={SCHEMAS}");
 
+    let pool = compiler.descriptor_pool();
+    fs::write(out.join("marks.rs"), marks::generate(&pool, is_own)?)?;
+
     let mut set = compiler.file_descriptor_set();
-    let mut config = apply_options(&mut set, &compiler.descriptor_pool())?;
+    let mut config = apply_options(&mut set, &pool)?;
     for (name, path) in API.iter().chain(existing) {
         config.extern_path(*name, *path);
     }
@@ -80,12 +84,17 @@ fn is_schema(path: &Path) -> bool {
     name.ends_with(".proto") && !name.starts_with('.')
 }
 
+/// Whether a schema is one of this crate, and no import.
+fn is_own(file: &str) -> bool {
+    Path::new(SCHEMAS).join(file).exists()
+}
+
 /// Checks the crate's own messages, and carries out what `options.proto` describes.
 fn apply_options(set: &mut FileDescriptorSet, pool: &DescriptorPool) -> Result<Config> {
     let option = |name| pool.get_extension_by_name(&format!("steadfast.{name}")).ok_or(name);
     let mut config = Config::new();
     let (mut shared_bytes, mut secrets) = (Vec::new(), Vec::new());
-    for file in set.file.iter_mut().filter(|file| Path::new(SCHEMAS).join(file.name()).exists()) {
+    for file in set.file.iter_mut().filter(|file| is_own(file.name())) {
         let package = file.package().to_owned();
         for message in &mut file.message_type {
             let name = format!(".{package}.{}", message.name());

@@ -7,13 +7,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use engine::values::level;
 use futures_util::future::BoxFuture;
-use peers::{Contact, Peers, STREAMS_LEVEL};
+use peers::Peers;
 use prost::Message;
 use rpc::error::WireError;
 use store::{Store, StoreError};
 use tokio::time::Instant;
 
+use crate::levels::Levels;
 use crate::registry::{Entries, Entry, Registries, Registry, put};
 use crate::schemas::registry::Raised;
 
@@ -37,19 +39,27 @@ struct Shared {
     registry: Registry<Raised>,
     store: Arc<dyn Store>,
     peers: Option<Arc<Peers>>,
+    levels: Levels,
     /// The last failure. An attempt holds this lock.
     failure: Arc<tokio::sync::Mutex<Option<(Instant, WireError)>>>,
 }
 
 impl Formats {
-    pub(crate) async fn open(registries: &Registries) -> Result<Self, StoreError> {
+    pub(crate) async fn open(registries: &Registries, levels: Levels) -> Result<Self, StoreError> {
         let is_raised = Arc::<AtomicBool>::default();
         let seen = Arc::clone(&is_raised);
         let registry = Registry::open_with(registries, move |all: &Entries<Raised>, _| {
             seen.fetch_or(all.get("").is_some(), Ordering::Relaxed);
         });
         let (registry, store, peers) = (registry.await?, registries.store(), registries.peers());
-        Ok(Self(Arc::new(Shared { is_raised, registry, store, peers, failure: Arc::default() })))
+        Ok(Self(Arc::new(Shared {
+            is_raised,
+            registry,
+            store,
+            peers,
+            levels,
+            failure: Arc::default(),
+        })))
     }
 
     /// Once it is true, it stays so.
@@ -105,28 +115,13 @@ impl Shared {
     async fn check_members_now(&self) -> Result<(), WireError> {
         if let Some(peers) = &self.peers {
             peers.membership.heartbeat().await?;
+            self.levels.follow_members();
         }
         self.check_members()
     }
 
     fn check_members(&self) -> Result<(), WireError> {
-        check_level(self.peers.as_deref(), STREAMS_LEVEL, "streams")
-    }
-}
-
-/// See [`Node::check_level`](crate::Node::check_level).
-pub(crate) fn check_level(
-    peers: Option<&Peers>,
-    level: u32,
-    capability: &str,
-) -> Result<(), WireError> {
-    let Some(view) = peers.map(Peers::view) else { return Ok(()) };
-    match view.members.iter().find(|member| Contact::of(member).is_below(level)) {
-        Some(old) => Err(WireError::unavailable(format!(
-            "the node {} has no {capability} yet; finish the upgrade",
-            old.name
-        ))),
-        None => Ok(()),
+        Ok(self.levels.check(level::STREAMS, "streams")?)
     }
 }
 
@@ -148,14 +143,18 @@ mod tests {
     use super::*;
 
     async fn open(store: &Arc<dyn Store>) -> Formats {
-        Formats::open(&Registries::alone(Arc::clone(store))).await.unwrap()
+        open_in(&Registries::alone(Arc::clone(store))).await
+    }
+
+    async fn open_in(registries: &Registries) -> Formats {
+        Formats::open(registries, Levels::new(registries.store(), None)).await.unwrap()
     }
 
     #[tokio::test]
     async fn other_nodes_and_later_ones_learn_of_the_raise() {
         let store: Arc<dyn Store> = Arc::new(MemoryStore::new());
         let registries = Registries::alone(Arc::clone(&store));
-        let (one, other) = (open(&store).await, Formats::open(&registries).await.unwrap());
+        let (one, other) = (open(&store).await, open_in(&registries).await);
         assert!(!one.is_raised());
         one.raise().await.unwrap();
         assert!(one.is_raised() && !other.is_raised());

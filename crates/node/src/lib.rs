@@ -4,6 +4,7 @@
 //! - [`outbound`]: calls to Nexus handlers and apps.
 //! - [`registry`]: namespaces and other settings that all nodes share. [`deployments`], [`quotas`]: two of them, with their rules.
 //! - [`cluster`]: reports on the other nodes. [`formats`]: whether the store may have streams and chunks.
+//! - [`levels`]: keeps each server from data that it does not understand.
 //! - [`diagnosis`]: finds the workflows that lack a worker. [`statistics`], [`visibility`]: what lists and charts read.
 //! - `health`: whether the node accepts work. `delete_namespace`: deletes all that a deleted namespace has.
 //! - [`lost_commits`]: whether workers may know more than the store. [`time_skipping`]: a clock for tests of workflows.
@@ -20,6 +21,7 @@ pub mod deployments;
 pub mod diagnosis;
 pub mod formats;
 mod health;
+pub mod levels;
 pub mod lost_commits;
 pub mod matching;
 pub mod outbound;
@@ -55,7 +57,6 @@ use net::web_client::AppTransport;
 pub use peers;
 use proto::steadfast::api::v1::Quota;
 use proto::temporal::api::query::v1::WorkflowQueryResult;
-use rpc::error::WireError;
 use store::{ExecutionKey, Store, StoreError};
 use telemetry::metrics::Metrics;
 use tokio::sync::mpsc;
@@ -71,6 +72,7 @@ pub use self::health::Fault;
 use self::health::Liveness;
 use crate::deployments::Deployments;
 use crate::formats::Formats;
+use crate::levels::Levels;
 use crate::lost_commits::LostCommits;
 use crate::matching::{Matching, PendingRequests, Query};
 use crate::outbound::callback_tokens::CallbackTokens;
@@ -157,6 +159,7 @@ pub struct Node {
     pub peers: Option<Arc<Peers>>,
     pub registries: Registries,
     pub formats: Formats,
+    pub levels: Levels,
     pub lost_commits: LostCommits,
     /// The namespaces whose deletion has begun here.
     deleting: Mutex<BTreeSet<Uuid>>,
@@ -223,7 +226,8 @@ impl Node {
             let (store, peers, vital) = (registries.store(), registries.peers(), Vital::default());
             let endpoints = Arc::new(Endpoints::open(registries).await?);
             let configs = Arc::new(TaskQueueConfigs::open(registries, options.clock.now()).await?);
-            let formats = Formats::open(registries).await?;
+            let levels = Levels::new(Arc::clone(&store), peers.clone());
+            let formats = Formats::open(registries, levels.clone()).await?;
             let lost_commits =
                 LostCommits::open(&*store, peers.as_deref(), options.clock.now()).await?;
             let expected_errors = ExpectedErrors::open(registries).await?;
@@ -265,6 +269,7 @@ impl Node {
                 vital: vital.clone(),
                 recovering,
                 formats: formats.clone(),
+                levels: levels.clone(),
                 lost_commits: lost_commits.clone(),
                 peers: peers.clone(),
             });
@@ -297,6 +302,7 @@ impl Node {
                 peers,
                 registries: registries.clone(),
                 formats,
+                levels,
                 lost_commits,
                 deleting: Mutex::default(),
                 task_queue_configs: configs,
@@ -329,15 +335,6 @@ impl Node {
     /// `None` unless the node is a member of a cluster.
     pub fn id(&self) -> Option<Uuid> {
         self.peers.as_ref().map(|peers| peers.id)
-    }
-
-    /// Checks that all nodes have a level. An older one could get the shard of a new kind of execution, and would not know what it is
-    /// (docs/internals/cluster.md).
-    ///
-    /// # Errors
-    /// UNAVAILABLE with the node that lacks the `capability`.
-    pub fn check_level(&self, level: u32, capability: &str) -> Result<(), WireError> {
-        formats::check_level(self.peers.as_deref(), level, capability)
     }
 
     fn id_for_tokens(&self) -> Bytes {

@@ -39,10 +39,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use uuid::Uuid;
 
 use self::departures::Departures;
-pub use self::network::{
-    ANY_IDS_LEVEL, AUTH, BULK_LEVEL, COLD_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint,
-    JOBS_LEVEL, RECURRING_LEVEL, SAFEGUARDS_LEVEL, SITES_LEVEL, STREAMS_LEVEL,
-};
+pub use self::network::{AUTH, Contact, Endpoint};
 pub use self::piggyback::Piggyback;
 use self::piggyback::PiggybackTransport;
 pub use self::request::{Kind, PeerRequest, Received, Refresh, Refreshed, Status, id_of, refusal};

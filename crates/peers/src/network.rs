@@ -8,6 +8,7 @@ use std::time::Duration;
 use base::sync::{Mutex, lock};
 use bytes::Bytes;
 use clock::wall_time;
+use engine::values::level;
 use futures_util::future::BoxFuture;
 use http::{Method, Request, Response, Uri};
 use http_body_util::{BodyExt as _, Full};
@@ -44,27 +45,6 @@ const CONNECTION_WINDOW: u32 = 64 << 20;
 
 /// One of the [`Contact::settings`]. Only a node with access control has it.
 pub const AUTH: &str = "--auth";
-
-/// The level of a node that knows queue sets.
-pub const JOBS_LEVEL: u32 = 1;
-/// The level of a node that also knows event buses and function runs.
-pub const EVENTS_LEVEL: u32 = 2;
-/// The level of a node that also knows durable endpoints, and the metadata and spans of function runs.
-pub const ENDPOINTS_LEVEL: u32 = 3;
-/// The level of a node that also knows bulk actions, paused functions, and runs that begin at a step.
-pub const BULK_LEVEL: u32 = 4;
-/// The level of a node that also obeys the table `site`.
-pub const SITES_LEVEL: u32 = 5;
-/// The level of a node that also knows pointers and stubs.
-pub const COLD_LEVEL: u32 = 6;
-/// The level of a node that also knows streams and chunks.
-pub const STREAMS_LEVEL: u32 = 7;
-/// The level of a node that also keeps replays, retries and deletions from losing or doubling work.
-pub const SAFEGUARDS_LEVEL: u32 = 8;
-/// The level of a node that also keeps the runs of recurring work, and obeys the options of schedules.
-pub const RECURRING_LEVEL: u32 = 9;
-/// The level of a node that also finds jobs whose chosen ids are numbers, or long.
-pub const ANY_IDS_LEVEL: u32 = 10;
 
 impl Contact {
     /// Whether the member can own shards, and has a lower level.
@@ -105,7 +85,7 @@ impl Endpoint {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: Some(wall_time().0),
             settings,
-            level: ANY_IDS_LEVEL,
+            level: level::OWN,
         }
         .encode_to_vec()
         .into()

@@ -66,7 +66,7 @@ impl Stored {
         store: Arc<dyn Store>,
         cold: Option<ColdOptions>,
     ) -> Result<Self, StartError> {
-        admit_server(store.as_ref()).await?.map_err(|why| StartError::Content(why.to_owned()))?;
+        admit_server(store.as_ref()).await?.map_err(StartError::Content)?;
         let peers =
             options.cluster.take().map(|cluster| Peers::new(cluster.membership, cluster.transport));
         let (registries, cold) = cold_store::open(store.clone(), peers, cold).await?;

@@ -45,6 +45,8 @@ pub(crate) enum ProcessError {
     Postgres { address: String, cause: PostgresError },
     #[error("--store {address}: {cause}")]
     Cassandra { address: String, cause: CassandraError },
+    #[error("{place}: {cause}")]
+    NewerData { place: String, cause: node::levels::NewerData },
     /// The gate of the site has never reached the database.
     #[error("--store {address}: {cause}")]
     Unreachable { address: String, cause: String },

@@ -10,6 +10,7 @@
 pub mod cli;
 mod config;
 mod error;
+mod newer_data;
 mod notice;
 mod output;
 mod run;

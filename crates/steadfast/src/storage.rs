@@ -10,6 +10,7 @@ use base::memory_limit;
 use cassandra::{CassandraAddress, Keyspace, Setup, Tuning};
 use clock::wall_time;
 use engine::values::time::Timestamp;
+use node::levels::NewerData;
 use node::peers::{AUTH, Contact, Endpoint};
 use store::site::Wait;
 use store::{
@@ -20,6 +21,7 @@ use tokio::net::{TcpListener, ToSocketAddrs, UdpSocket};
 
 use crate::config::{ClusterFlags, Dev};
 use crate::error::{ClockOffset, ProcessError};
+use crate::newer_data;
 use crate::server::{ClusterOptions, StartError};
 
 pub(crate) struct Storage {
@@ -87,7 +89,10 @@ impl Storage {
         let path = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());
         let new = if file.exists() { "" } else { " (new)" };
         let file = file.to_owned();
-        let open = move || SqliteStore::open(&file).map_err(|error| refusal(&file, error));
+        let open = move || {
+            newer_data::check_file(&file).map_err(refused_as_newer(file.display()))?;
+            SqliteStore::open(&file).map_err(|error| refusal(&file, error))
+        };
         let store = tokio::task::spawn_blocking(open).await??;
         Ok(Self::of(store, format!("{}{new}; all acknowledged work is on disk", path.display())))
     }
@@ -102,6 +107,7 @@ impl Storage {
         let flags = &dev.cluster;
         let refused = |cause| ProcessError::Postgres { address: address.to_string(), cause };
         compare_clocks(address, flags).await.map_err(refused)??;
+        newer_data::check_postgres(address).await.map_err(refused_as_newer(address))?;
         // A database behind a Unix socket is on this machine.
         let host = address.tcp_host().unwrap_or(("localhost", 5432));
         let own = own_address(&[host], flags, &listener).await?;
@@ -131,6 +137,7 @@ impl Storage {
         tuning.checkpoint_bytes = memory_limit::scaled(tuning.checkpoint_bytes);
         let keyspace = Keyspace::connect(address, tuning).await.map_err(refused)?;
         compare_with_cassandra_clock(keyspace.setup(), &dev.cluster)?;
+        newer_data::check_keyspace(&keyspace).await.map_err(refused_as_newer(address))?;
         let own = own_address(&address.contact_points(), &dev.cluster, &listener).await?;
         let (endpoint, joining) = introduce(dev, listener, &own)?;
         let store = Arc::new(keyspace.join(&joining).await.map_err(refused)?);
@@ -145,6 +152,11 @@ impl Storage {
             Endings { stopped: store.stopped(), handed_over: Box::pin(std::future::pending()) };
         Ok(Self { endings, store, summary, cluster: Some(cluster) })
     }
+}
+
+/// For `map_err`.
+fn refused_as_newer(place: impl ToString) -> impl FnOnce(NewerData) -> ProcessError {
+    move |cause| ProcessError::NewerData { place: place.to_string(), cause }
 }
 
 /// The cluster port, and what the node says about itself. `own` is the address of that port.

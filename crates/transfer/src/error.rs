@@ -22,6 +22,8 @@ pub enum MoveError {
     Output(io::Error),
     #[error(transparent)]
     Format(#[from] FormatError),
+    #[error(transparent)]
+    NewerData(#[from] node::levels::NewerData),
     #[error("there is no database in {0}; --db-filename or --store names another place")]
     NoStore(String),
     #[error("a server uses {0}; stop it first")]

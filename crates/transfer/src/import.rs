@@ -12,6 +12,7 @@ use bytes::Bytes;
 use engine::Namespace;
 use engine::execution::Kind;
 use futures_util::future::LocalBoxFuture;
+use node::levels::{NewerData, check_notes};
 use node::registry::namespaces::CLUSTER_ID;
 use node::registry::{Entry as _, namespaces};
 use node::shard;
@@ -67,8 +68,8 @@ pub fn import<'a>(
 }
 
 /// Reads all of a file first, so that a damaged one changes nothing. A pipe can be read only once.
-fn check(mut file: &File, progress: &dyn Progress) -> Result<Total, FormatError> {
-    let found = file.metadata()?;
+fn check(mut file: &File, progress: &dyn Progress) -> Result<Total, MoveError> {
+    let found = file.metadata().map_err(FormatError::from)?;
     if !found.is_file() {
         return Ok(Total::Unknown);
     }
@@ -76,9 +77,19 @@ fn check(mut file: &File, progress: &dyn Progress) -> Result<Total, FormatError>
     progress.begin("Checking", total);
     let mut reader =
         Reader::new(BufReader::new(Watched::new(file, |bytes| progress.reach(bytes))))?;
-    while reader.next_block()?.is_some() {}
-    file.rewind()?;
+    while let Some(parts) = reader.next_block()? {
+        check_levels(&parts)?;
+    }
+    file.rewind().map_err(FormatError::from)?;
     Ok(total)
+}
+
+/// The notes of an export come before its records.
+fn check_levels(parts: &[Part]) -> Result<(), NewerData> {
+    check_notes(parts.iter().filter_map(|part| match part {
+        Part::Note(key, value) => Some((key, value)),
+        _ => None,
+    }))
 }
 
 /// Reads on a thread of its own: a pipe may be silent for long, and the store must renew its lease meanwhile.
@@ -159,6 +170,7 @@ impl<'a> Import<'a> {
 
     async fn run(mut self, mut blocks: Blocks) -> Result<Counts, MoveError> {
         while let Some(parts) = blocks.recv().await.unwrap_or(Err(FormatError::Empty))? {
+            check_levels(&parts)?;
             for part in parts {
                 self.take(part).await?;
             }

@@ -19,18 +19,27 @@ pub(crate) const UNSERVED: &str = "import/unserved";
 ///
 /// # Errors
 /// The store cannot be read or written.
-pub async fn admit_server(store: &dyn Store) -> Result<Result<(), &'static str>, StoreError> {
-    if let Some(cause) = store.meta_get(UNFINISHED).await? {
+pub async fn admit_server(store: &dyn Store) -> Result<Result<(), String>, StoreError> {
+    if let Some(refusal) = refusal(store).await? {
         // A node that does not leave its cluster would hold up the next import.
         store.close().await?;
-        return Ok(Err(if cause == MOVED {
-            "the work of this store has moved to another one, and would run twice; start the server on the new store, or give that up and run `steadfast export --undo-move`"
-        } else {
-            "the store has an import that has not finished; wait for `steadfast import`, or run it again"
-        }));
+        return Ok(Err(refusal));
     }
     if store.meta_get(UNSERVED).await?.is_some() {
         store.meta_put(vec![(UNSERVED.to_owned(), None)]).await?;
     }
     Ok(Ok(()))
+}
+
+async fn refusal(store: &dyn Store) -> Result<Option<String>, StoreError> {
+    if let Err(newer) = node::levels::check_store(store).await? {
+        return Ok(Some(newer.to_string()));
+    }
+    let Some(cause) = store.meta_get(UNFINISHED).await? else { return Ok(None) };
+    let refusal = if cause == MOVED {
+        "the work of this store has moved to another one, and would run twice; start the server on the new store, or give that up and run `steadfast export --undo-move`"
+    } else {
+        "the store has an import that has not finished; wait for `steadfast import`, or run it again"
+    };
+    Ok(Some(refusal.to_owned()))
 }

@@ -34,6 +34,7 @@ impl Target {
     ) -> Result<T, MoveError> {
         let store = open(place).await?;
         let done = async {
+            node::levels::check_store(&*store).await??;
             let epochs = (0..SHARD_COUNT).map(|shard| store.open_epoch(shard, None));
             let epochs = try_join_all(Vec::from_iter(epochs)).await.map_err(place.refused())?;
             work(&mut Self { store: Arc::clone(&store), epochs, raised: OnceCell::new() }).await

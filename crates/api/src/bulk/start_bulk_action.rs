@@ -7,7 +7,6 @@ use engine::execution::{Execution, Kind, StartInput};
 use engine::values::rejection::Rejection;
 use engine::workflows::batch::bulk::normalized;
 use engine::workflows::batch::{BULK_TYPE, Bulk, Job, Progress, Snapshot};
-use node::peers::BULK_LEVEL;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::BulkAction;
 use tonic::Code;
@@ -30,7 +29,6 @@ pub(crate) async fn handle(
     validate::counted_length("JobId", &job_id, &frontend.limits)?;
     validate::length(&reason, &frontend.limits, "The reason is too long.")?;
     let action = normalized(action, &frontend.limits)?;
-    frontend.node.check_level(BULK_LEVEL, "bulk actions")?;
     // Its targets may be gone by now, so a repeat must not be checked again.
     if is_repeat(&frontend, &namespace, &job_id, &action).await? {
         return Ok(own::StartBulkActionResponse {});

@@ -9,11 +9,11 @@ use engine::Namespace;
 use engine::events::event_bus::{Request, cron_list, read};
 use engine::events::functions::read_functions;
 use engine::execution::Kind;
+use engine::values::level;
 use futures_util::future::BoxFuture;
 use net::web_client::web_address;
 use node::Node;
 use node::outbound::functions::{self, Registered, may_have_credentials};
-use node::peers::RECURRING_LEVEL;
 use node::visibility::{count_groups, kind_is, text_is};
 use prost::Message as _;
 use proto::Request as _;
@@ -56,7 +56,7 @@ pub(crate) async fn register(
     }
     let (node, name) = (&frontend.node, registered.app.name.clone());
     if registered.functions.iter().any(|function| function.needs_new_nodes()) {
-        node.check_level(RECURRING_LEVEL, "extended cron expressions")?;
+        node.levels.require(level::RECURRING, "extended cron expressions")?;
     }
     let held_back = BTreeMap::from_iter(node.shards.read_bus(&namespace, read::held_back).await?);
     let has_line = |id: &String| held_back.get(id).is_some_and(|counts| counts.waiting > 0);

@@ -7,7 +7,6 @@ use engine::events::function_run::endpoint::EndpointStart;
 use engine::events::function_run::{Input, StreamPart};
 use engine::execution::{Execution, Kind, StartInput};
 use net::web_client::web_address;
-use node::peers::ENDPOINTS_LEVEL;
 use node::shard::When;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::FunctionRunStatus;
@@ -20,7 +19,6 @@ use crate::{Call, WireError};
 pub(crate) async fn start(
     Call { frontend, request, namespace, .. }: Call<own::StartEndpointRunRequest>,
 ) -> Result<own::StartEndpointRunResponse, WireError> {
-    frontend.node.check_level(ENDPOINTS_LEVEL, "durable endpoints")?;
     let own::StartEndpointRunRequest {
         function_run_id: id,
         checkpoint_json: json,

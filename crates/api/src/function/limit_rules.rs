@@ -2,7 +2,6 @@
 
 use engine::events::event_bus::read;
 use engine::events::functions::LimitRule;
-use node::peers::EVENTS_LEVEL;
 use proto::steadfast::api::v1 as own;
 
 use crate::{Call, WireError};
@@ -10,7 +9,6 @@ use crate::{Call, WireError};
 pub(crate) async fn set(
     Call { frontend, request, namespace, .. }: Call<own::SetLimitRuleRequest>,
 ) -> Result<own::SetLimitRuleResponse, WireError> {
-    frontend.node.check_level(EVENTS_LEVEL, "limits per key")?;
     let rule = own::LimitRule { waiting: 0, ..request.rule.unwrap_or_default() };
     LimitRule::new(rule.clone())?;
     frontend.node.functions.apps.limits.set(namespace.id, &rule.name, &rule).await?;

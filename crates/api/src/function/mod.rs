@@ -22,7 +22,6 @@ use engine::Namespace;
 use engine::events::event_bus::{Request, Response};
 use engine::values::time::Timestamp;
 use jiff::tz::TimeZone;
-use node::peers::EVENTS_LEVEL;
 
 use super::own_call::call;
 use super::{Frontend, WireError};
@@ -69,6 +68,5 @@ async fn ask_bus(
     namespace: &Arc<Namespace>,
     request: Request,
 ) -> Result<Response, WireError> {
-    frontend.node.check_level(EVENTS_LEVEL, "events")?;
     Ok(frontend.node.shards.ask_bus(namespace, request).await?)
 }

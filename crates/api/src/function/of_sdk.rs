@@ -8,7 +8,6 @@ use engine::events::function_run::annotations::Annotations;
 use engine::events::function_run::answer::Operation;
 use engine::execution::Kind;
 use node::outbound::functions::connect::wire::Reply;
-use node::peers::ENDPOINTS_LEVEL;
 use node::shard::CallError;
 use prost::Message as _;
 use proto::steadfast::api::v1 as own;
@@ -62,7 +61,6 @@ pub(super) fn check_known(operations: &[Operation]) -> Result<(), WireError> {
 pub(crate) async fn annotate(
     Call { frontend, request, namespace, .. }: Call<own::AnnotateFunctionRunRequest>,
 ) -> Result<own::AnnotateFunctionRunResponse, WireError> {
-    frontend.node.check_level(ENDPOINTS_LEVEL, "metadata of runs")?;
     let size = request.encoded_len();
     let own::AnnotateFunctionRunRequest { function_run_id: id, metadata_json, spans, .. } = request;
     let read = offload::JSON.run(size, move || Annotations::read(&metadata_json, spans));

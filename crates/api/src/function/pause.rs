@@ -1,25 +1,15 @@
 //! PauseFunction and ResumeFunction.
 
-use engine::Namespace;
 use engine::events::event_bus::Request;
-use node::peers::{BULK_LEVEL, SAFEGUARDS_LEVEL};
+use engine::values::level;
 use proto::steadfast::api::v1 as own;
 
 use super::{ask_bus, check_registered};
 use crate::{Call, Frontend, WireError, validate};
 
-async fn check(
-    frontend: &Frontend,
-    namespace: &Namespace,
-    function_id: &str,
-) -> Result<(), WireError> {
-    frontend.node.check_level(BULK_LEVEL, "paused functions")?;
-    check_registered(frontend, namespace, function_id).await
-}
-
 /// An older node would never move the queues of a singleton.
 fn check_queues(frontend: &Frontend) -> Result<(), WireError> {
-    frontend.node.check_level(SAFEGUARDS_LEVEL, "the backlogs of singletons")
+    Ok(frontend.node.levels.require(level::SAFEGUARDS, "the backlogs of singletons")?)
 }
 
 pub(crate) async fn pause(
@@ -27,7 +17,7 @@ pub(crate) async fn pause(
 ) -> Result<own::PauseFunctionResponse, WireError> {
     let own::PauseFunctionRequest { function_id, reason, .. } = request;
     validate::length(&reason, &frontend.limits, "The reason is too long.")?;
-    check(&frontend, &namespace, &function_id).await?;
+    check_registered(&frontend, &namespace, &function_id).await?;
     let allows_queues = check_queues(&frontend).is_ok();
     ask_bus(&frontend, &namespace, Request::Pause { function_id, reason, allows_queues }).await?;
     Ok(own::PauseFunctionResponse {})
@@ -36,7 +26,7 @@ pub(crate) async fn pause(
 pub(crate) async fn resume(
     Call { frontend, request, namespace, .. }: Call<own::ResumeFunctionRequest>,
 ) -> Result<own::ResumeFunctionResponse, WireError> {
-    check(&frontend, &namespace, &request.function_id).await?;
+    check_registered(&frontend, &namespace, &request.function_id).await?;
     let catalog = frontend.node.functions.apps.catalogs.of(namespace.id);
     if catalog.function(&request.function_id).is_some_and(|function| function.is_singleton()) {
         check_queues(&frontend)?;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::events::event_bus::{Request, Rerun, read};
-use node::peers::BULK_LEVEL;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
@@ -22,9 +21,6 @@ const WAIT: &str = "Wait for its end";
 pub(crate) async fn handle(
     Call { frontend, request, namespace, .. }: Call<own::RerunFunctionRequest>,
 ) -> Result<own::RerunFunctionResponse, WireError> {
-    if !request.from_step.is_empty() {
-        frontend.node.check_level(BULK_LEVEL, "runs that begin at a step")?;
-    }
     // The run and the bus may be on different nodes, and a call can only go on to one.
     let run = described(&frontend, &namespace, &request.function_run_id).await?;
     if run.is_endpoint {

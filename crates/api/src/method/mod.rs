@@ -27,6 +27,7 @@ use super::about::About;
 use super::admission::{Admitted, In};
 use super::audit::describer;
 use super::call::{Call, Metadata};
+use super::levels;
 use super::quota::{CallCost, Counts};
 use super::rule::{Access, Rule, Scope};
 
@@ -117,6 +118,7 @@ where
         let about = about(&request);
         let rule = if is_of_sdk(&request) { Rule { access: Access::Worker, ..rule } } else { rule };
         let entry = frontend.admit(&metadata, rule, named, &about)?;
+        levels::admit(&frontend.node.levels, rule, &request)?;
         let audit =
             frontend.pending_entry(describer, &request, &metadata, entry.as_deref(), &about);
         let cost = frontend.cost(counts, &request, &metadata, entry.as_deref(), &about);
@@ -143,6 +145,7 @@ where
         let id = read.as_ref().map(|(_, id)| *id).map_err(Clone::clone);
         let about = read.as_ref().map_or(About::Nothing, |(token, _)| token.about());
         let entry = frontend.admit(&metadata, rule, In::Token(request.namespace(), id), &about)?;
+        levels::admit(&frontend.node.levels, rule, &request)?;
         let namespace = Arc::<Namespace>::of(entry.as_ref())?;
         let call = Call { frontend: frontend.clone(), request, metadata, namespace };
         let (token, _) = read?;

@@ -1,7 +1,7 @@
 //! A namespace's settings for archival, in requests (docs/operate/storage.md#archive-workflows-beyond-the-retention).
 
 use cold::BucketUrl;
-use node::peers::COLD_LEVEL;
+use engine::values::level;
 use node::registry::namespaces::{Archival, Archived, Record};
 use proto::temporal::api::enums::v1::ArchivalState;
 use rpc::error::WireError;
@@ -31,7 +31,7 @@ impl Wanted<'_> {
             );
             return Ok(());
         }
-        frontend.node.check_level(COLD_LEVEL, "archives")?;
+        frontend.node.levels.require(level::COLD, "archives")?;
         match frontend.node.store.packs() {
             Some(packs) => Ok(packs.prepare().await?),
             None => Err(WireError::failed_precondition("this store cannot have archives")),

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use node::peers::SAFEGUARDS_LEVEL;
+use engine::values::level;
 use node::registry::namespaces::{Archived, Record, Retained, follow_archival};
 use proto::temporal::api::enums::v1::{NamespaceState, ReplicationState};
 use proto::temporal::api::namespace::v1::NamespaceConfig;
@@ -40,7 +40,10 @@ pub(crate) async fn handle(
         skips_grace = Retained::Runs.waiting(&record).is_some()
             && !needs_grace(&frontend, before.namespace.id).await;
         if before.namespace.is_archived && !record.is_archived() && !skips_grace {
-            frontend.node.check_level(SAFEGUARDS_LEVEL, "grace period for the end of archival")?;
+            frontend
+                .node
+                .levels
+                .require(level::SAFEGUARDS, "grace period for the end of archival")?;
         }
     }
     let change = frontend.namespaces.change(name, |record| {

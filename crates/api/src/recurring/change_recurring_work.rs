@@ -1,6 +1,5 @@
 use engine::values::limits::Limits;
 use engine::values::time::duration;
-use node::peers::RECURRING_LEVEL;
 use proto::steadfast::api::v1::{
     ChangeRecurringWorkRequest, ChangeRecurringWorkResponse, RecurringAction, RecurringKind,
 };
@@ -18,7 +17,6 @@ pub(crate) async fn handle(
 ) -> Result<ChangeRecurringWorkResponse, WireError> {
     let key = checked_key(request.key.clone(), &frontend.limits)?;
     check(&request, &frontend.limits)?;
-    frontend.node.check_level(RECURRING_LEVEL, "changes of recurring work")?;
     if request.request_id.is_empty() {
         request.request_id = Uuid::new_v4().to_string();
     }

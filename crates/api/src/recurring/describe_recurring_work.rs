@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use engine::Namespace;
-use node::peers::RECURRING_LEVEL;
+use engine::values::level;
 use proto::steadfast::api::v1::{
     DescribeRecurringWorkRequest, DescribeRecurringWorkResponse, RecurringKey, RecurringKind,
     RecurringWork,
@@ -22,7 +22,7 @@ pub(crate) async fn handle(
         RecurringKind::CronFunction => cron_functions::describe(&frontend, &namespace, &key).await,
         RecurringKind::Unspecified => Err(unknown_kind()),
     };
-    let has_older_node = frontend.node.check_level(RECURRING_LEVEL, "recurring work").is_err();
+    let has_older_node = frontend.node.levels.check(level::RECURRING, "recurring work").is_err();
     let work = match described {
         // The owner may not know this RPC.
         Err(error) if error.redirect.is_some() && has_older_node => {

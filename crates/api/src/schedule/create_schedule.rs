@@ -16,7 +16,7 @@ pub(crate) async fn handle(
     }
     validate::request_id(&request.request_id, limits)?;
     let wanted = request.schedule.get_or_insert_default();
-    schedule::canonicalize(wanted, &frontend)?;
+    schedule::canonicalize(wanted)?;
     schedule::check_action(wanted, &namespace, limits)?;
     validate::search_attributes(&mut request.search_attributes, &namespace, limits)?;
     validate::blob_size(request.schedule.as_ref().map_or(0, Message::encoded_len), limits)?;

@@ -16,15 +16,14 @@ use engine::Namespace;
 use engine::routing::deployment::validate_override;
 use engine::values::limits::Limits;
 use engine::workflows::schedule::{self, WORKFLOW_ID_PREFIX};
-use node::peers::RECURRING_LEVEL;
 use proto::temporal::api::enums::v1::{TaskQueueKind, WorkflowIdReusePolicy as Reuse};
 use proto::temporal::api::schedule::v1::Schedule;
 use proto::temporal::api::schedule::v1::schedule_action::Action;
 use proto::temporal::api::workflow::v1::NewWorkflowExecutionInfo;
 use rpc::error::WireError;
 
+use crate::validate;
 use crate::workflow::start_workflow_execution::timeouts;
-use crate::{Frontend, validate};
 
 /// Has the length of the text that is appended to the ids of the workflows that a schedule starts.
 const TIME_APPENDED: &str = "-2009-11-10T23:00:00Z";
@@ -38,13 +37,9 @@ pub(crate) fn new_id(schedule_id: &str, limits: &Limits) -> Result<(), WireError
 }
 
 /// Changes the spec into its stored form.
-pub(crate) fn canonicalize(schedule: &mut Schedule, frontend: &Frontend) -> Result<(), WireError> {
+pub(crate) fn canonicalize(schedule: &mut Schedule) -> Result<(), WireError> {
     let spec = schedule.spec.get_or_insert_default();
-    schedule::spec::canonicalize(spec).map_err(|error| WireError::invalid(error.to_string()))?;
-    if due_times::options::needs_new_nodes(spec) {
-        frontend.node.check_level(RECURRING_LEVEL, "options in the spec of a schedule")?;
-    }
-    Ok(())
+    schedule::spec::canonicalize(spec).map_err(|error| WireError::invalid(error.to_string()))
 }
 
 pub(crate) fn action(schedule: &Schedule) -> Option<&NewWorkflowExecutionInfo> {

@@ -10,7 +10,7 @@ pub(crate) async fn handle(
     validate::request_id(&request.request_id, limits)?;
     let wanted = request.schedule.get_or_insert_default();
     schedule::check_action(wanted, &namespace, limits)?;
-    schedule::canonicalize(wanted, &frontend)?;
+    schedule::canonicalize(wanted)?;
     validate::search_attributes(&mut request.search_attributes, &namespace, limits)?;
     let Some(action) = request.schedule.as_ref().and_then(schedule::action) else {
         return Err(WireError::invalid("Only StartWorkflow action is supported for schedules"));

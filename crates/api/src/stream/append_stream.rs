@@ -10,6 +10,5 @@ pub(crate) async fn handle(
 ) -> Result<AppendStreamResponse, WireError> {
     let address = super::writable(&frontend, request.stream.as_ref())?;
     check_append(&request, &frontend.limits)?;
-    super::check_level(&frontend)?;
     Ok(frontend.node.streams.append_stream(&namespace, &address, request).await?)
 }

@@ -8,7 +8,6 @@ pub(crate) async fn handle(
     Call { frontend, request, namespace, .. }: Call<DeleteStreamRequest>,
 ) -> Result<DeleteStreamResponse, WireError> {
     let address = super::writable(&frontend, request.stream.as_ref())?;
-    super::check_level(&frontend)?;
     frontend.node.streams.delete_stream(&namespace, &address).await?;
     Ok(DeleteStreamResponse {})
 }

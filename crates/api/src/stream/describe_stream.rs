@@ -9,7 +9,6 @@ pub(crate) async fn handle(
     Call { frontend, request, namespace, .. }: Call<DescribeStreamRequest>,
 ) -> Result<DescribeStreamResponse, WireError> {
     let address = Address::checked(request.stream.as_ref(), &frontend.limits)?;
-    super::check_level(&frontend)?;
     let info = if address.is_of_library() {
         Box::pin(super::workflow::describe(&frontend, &namespace, address.wire())).await?
     } else {

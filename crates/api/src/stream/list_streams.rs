@@ -14,7 +14,6 @@ pub(crate) async fn handle(
     if !owner.has_owner() {
         return Err(WireError::invalid("A list of streams needs an owner."));
     }
-    super::check_level(&frontend)?;
     let mut streams = frontend.node.streams.list_streams(&namespace, &owner, STREAMS_MAX).await?;
     // It has begun with the workflow, so it is the oldest.
     if owner.is_of_library()

@@ -13,7 +13,6 @@ pub(crate) mod token;
 pub(crate) mod workflow;
 
 use engine::streams::Address;
-use node::peers::STREAMS_LEVEL;
 use proto::steadfast::api::v1::StreamAddress;
 
 use crate::{Frontend, WireError};
@@ -27,12 +26,4 @@ fn writable(frontend: &Frontend, address: Option<&StreamAddress>) -> Result<Addr
         ));
     }
     Ok(address)
-}
-
-/// An older node knows none of these RPCs, so a call must not be forwarded to one.
-fn check_level(frontend: &Frontend) -> Result<(), WireError> {
-    if frontend.node.formats.is_raised() {
-        return Ok(());
-    }
-    frontend.node.check_level(STREAMS_LEVEL, "streams")
 }

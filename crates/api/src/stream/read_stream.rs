@@ -12,7 +12,6 @@ pub(crate) async fn handle(call: Call<ReadStreamRequest>) -> Result<ReadStreamRe
     if is_negative(call.request.wait.as_ref()) {
         return Err(WireError::invalid("The time to wait must not be negative."));
     }
-    super::check_level(&call.frontend)?;
     if address.is_of_library() {
         return Box::pin(super::workflow::read(call)).await;
     }

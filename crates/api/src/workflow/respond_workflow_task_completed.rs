@@ -45,7 +45,6 @@ pub(crate) async fn handle(
         }
     }
     for command in &mut request.commands {
-        validate::cron_level(cron_schedule(command), &frontend.node)?;
         // An eager activity does not pass through its task queue, and so not through the queue's rate limit or a limit rule.
         if let Some(Attributes::ScheduleActivityTaskCommandAttributes(a)) = &mut command.attributes
             && let (true, Some(queue)) = (a.request_eager_execution, &a.task_queue)
@@ -109,14 +108,6 @@ fn nexus_endpoints(
         _ => None,
     });
     found.collect()
-}
-
-fn cron_schedule(command: &Command) -> &str {
-    match &command.attributes {
-        Some(Attributes::StartChildWorkflowExecutionCommandAttributes(a)) => &a.cron_schedule,
-        Some(Attributes::ContinueAsNewWorkflowExecutionCommandAttributes(a)) => &a.cron_schedule,
-        _ => "",
-    }
 }
 
 /// The other namespace that a command names, if any, and the workflow there.

@@ -17,7 +17,6 @@ pub(crate) async fn handle(
     >,
 ) -> Result<api::SignalWithStartWorkflowExecutionResponse, WireError> {
     check(&mut request, &namespace, &frontend.limits, frontend.node.clock.now())?;
-    validate::cron_level(&request.cron_schedule, &frontend.node)?;
     let (workflow_id, request_id) = (request.workflow_id.clone(), request.request_id.clone());
     let version_override = request.versioning_override.clone();
     let input = StartInput::SignalWithStart(Box::new(request));

@@ -23,7 +23,6 @@ pub(crate) async fn handle(
     Call { frontend, mut request, namespace, metadata }: Call<api::StartWorkflowExecutionRequest>,
 ) -> Result<Reply<api::StartWorkflowExecutionResponse>, WireError> {
     check(&mut request, &namespace, &frontend.limits, frontend.node.clock.now())?;
-    validate::cron_level(&request.cron_schedule, &frontend.node)?;
     // An eager task would not wait for a limit rule.
     if request.request_eager_execution
         && let (Some(queue), Some(kind)) = (&request.task_queue, &request.workflow_type)

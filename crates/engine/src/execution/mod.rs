@@ -7,8 +7,8 @@
 //! How to add a kind:
 //!
 //! 1. Add a variant to [`Kind`] and to its list of all kinds. The numbers are stored, so they never change.
-//! 2. Add a schema beside `proto/activity.proto`, with the changes that the kind records
-//!    (docs/internals/stored-formats.md).
+//! 2. Add a schema beside `proto/activity.proto`, with the changes that the kind records. Its first change gets a new level
+//!    (docs/internals/stored-formats.md#levels).
 //! 3. Add a folder beside `workflows/activity/` with a `State`. It implements [`ExecutionState`] for the shard, `Journaled` for
 //!    changes and their fold, and `Machine` for inputs and rules. `machine/` does the rest: steps, records, loads and
 //!    snapshots. A function `start` returns a `StartOutcome`.
@@ -30,6 +30,7 @@
 
 mod attempts;
 mod existing;
+mod levels;
 pub mod lost;
 pub mod permits;
 mod reset;
@@ -47,6 +48,7 @@ use crate::values::rejection::Rejection;
 use crate::workflows::workflow;
 pub use attempts::AttemptReader;
 pub use existing::{Execution, Input, Stub, callback_answered, completed, nexus_answered};
+pub use levels::{Leveled, RECORD_LEVEL_MAX};
 pub use reset::{JournalSeen, Reset, ResetOutcome};
 pub use row_requests::{RowAnswer, RowRequest};
 pub use start::{NewRun, StartInput, StartOutcome, StartReply, start, start_answer, start_message};

@@ -21,12 +21,12 @@ pub enum RowAnswer {
 }
 
 impl Execution {
-    /// `None` if the request is for another kind.
-    pub fn submit(&mut self, request: RowRequest, now: Timestamp) -> Option<Ticket> {
+    /// The request must be for this kind.
+    pub fn submit(&mut self, request: RowRequest, now: Timestamp) -> Ticket {
         match (self, request) {
-            (Self::QueueSet(set), RowRequest::Jobs(batch)) => Some(set.submit(batch, now)),
-            (Self::EventBus(bus), RowRequest::Events(request)) => Some(bus.submit(request)),
-            _ => None,
+            (Self::QueueSet(set), RowRequest::Jobs(batch)) => set.submit(batch, now),
+            (Self::EventBus(bus), RowRequest::Events(request)) => bus.submit(request),
+            (other, _) => unreachable!("{} gets the request of another kind", other.id()),
         }
     }
 
@@ -49,7 +49,7 @@ impl Execution {
         match self {
             Self::QueueSet(set) => set.advance(now, commits, is_gone).map(RowAnswer::Jobs),
             Self::EventBus(bus) => bus.advance(now, commits, &context()).map(RowAnswer::Events),
-            _ => Advanced::default(),
+            other => unreachable!("{} owns no rows", other.id()),
         }
     }
 }

@@ -74,7 +74,7 @@ pub(crate) fn handle<S: Machine>(
     match S::take(&mut step, input) {
         Ok(reply) => Ok(step.done(reply)),
         Err(rejection) => {
-            debug_assert!(step.is_untouched(), "a rejected step recorded something");
+            assert!(step.is_untouched(), "a rejected step recorded something");
             Err(rejection)
         }
     }
@@ -111,6 +111,7 @@ impl<'a, S: Machine> Step<'a, S> {
 
     pub(crate) fn change(&mut self, change: impl Into<S::Change>) {
         let change = change.into();
+        assert!(self.state.admits(&change), "{} cannot take {}", self.state.id(), name_of(&change));
         self.state.apply(&change, self.time);
         self.changes.push(change);
     }
@@ -136,13 +137,20 @@ impl<'a, S: Machine> Step<'a, S> {
     }
 }
 
+/// The variant of a change or an event, for a failed assertion. It has no value, so that no payload reaches the log.
+pub(crate) fn name_of(change: &impl std::fmt::Debug) -> String {
+    let text = format!("{change:?}");
+    let variant = text.strip_prefix("Change { kind: Some(").unwrap_or(&text);
+    variant.chars().take_while(char::is_ascii_alphanumeric).collect()
+}
+
 /// Encodes and counts the record of changes that the state already contains.
 pub(crate) fn encode_record<S: Journaled>(
     state: &mut S,
     changes: Vec<S::Change>,
     time: Timestamp,
 ) -> Bytes {
-    let record: Bytes = Record { changes, time: time.0 }.encode_to_vec().into();
+    let record: Bytes = Record::new(changes, time.0).encode_to_vec().into();
     state.count(record.len());
     record
 }

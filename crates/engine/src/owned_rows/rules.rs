@@ -16,6 +16,7 @@ use crate::machine::{
     ExecutionState, Identity, IndexRow, Journaled, Kind, MessageAnswer, STATE_BYTES,
 };
 use crate::values::downtime::Downtime;
+use crate::values::level::Marked;
 use crate::values::time::Timestamp;
 
 /// The memory of a request that is not done.
@@ -25,7 +26,7 @@ const REQUEST_BYTES: usize = 2 << 10;
 pub(crate) trait Rules: Sized {
     const KIND: Kind;
     /// The record of its creation.
-    type Created: Message + Default + Debug;
+    type Created: Message + Default + Debug + Marked;
 
     fn with(driver: Driver) -> Self;
     fn namespace_of(created: &Self::Created) -> &Bytes;
@@ -158,6 +159,10 @@ impl<R: Rules> Journaled for R {
 
     fn create(name: Arc<str>, run_id: Uuid, first: &R::Created, time: Timestamp) -> Option<Self> {
         Some(R::with(Driver::new(name, run_id, id(R::namespace_of(first)), time)))
+    }
+
+    fn admits(&self, _change: &R::Created) -> bool {
+        self.seq() == 0
     }
 
     fn apply(&mut self, _change: &R::Created, _time: Timestamp) {}

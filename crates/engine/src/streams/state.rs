@@ -19,7 +19,9 @@ use super::undo::Undo;
 use super::validate::size_of;
 use super::work::Work;
 use crate::Namespace;
-use crate::machine::{ExecutionState, Identity, IndexRow, Journaled, Kind, Machine, STATE_BYTES};
+use crate::machine::{
+    ExecutionState, Identity, IndexRow, Journaled, Kind, Machine, STATE_BYTES, known,
+};
 use crate::values::formats::streams::{Appended, Change, Created, Head, Producer, Snapshot};
 use crate::values::time::Timestamp;
 
@@ -133,19 +135,25 @@ impl Journaled for State {
         }
     }
 
+    fn admits(&self, change: &Change) -> bool {
+        match known(change.kind.as_ref()) {
+            ChangeKind::Created(_) => self.seq() == 0,
+            _ => self.is_open(),
+        }
+    }
+
     fn apply(&mut self, change: &Change, time: Timestamp) {
         let head = &mut self.outline.head;
-        match &change.kind {
-            Some(ChangeKind::Created(_)) => (head.create_time, head.write_time) = (time.0, time.0),
-            Some(ChangeKind::Appended(appended)) => self.apply_append(appended, time),
-            Some(ChangeKind::Owner(owner)) => {
+        match known(change.kind.as_ref()) {
+            ChangeKind::Created(_) => (head.create_time, head.write_time) = (time.0, time.0),
+            ChangeKind::Appended(appended) => self.apply_append(appended, time),
+            ChangeKind::Owner(owner) => {
                 head.owner = Some(owner.detached());
                 head.owner_changes += 1;
             }
-            Some(ChangeKind::CheckTime(at)) => head.check_time = *at,
-            Some(ChangeKind::UsedUntil(at)) => head.used_until = *at,
-            Some(ChangeKind::Deleted(())) => head.delete_time = Some(time.0),
-            None => {}
+            ChangeKind::CheckTime(at) => head.check_time = *at,
+            ChangeKind::UsedUntil(at) => head.used_until = *at,
+            ChangeKind::Deleted(()) => head.delete_time = Some(time.0),
         }
     }
 

@@ -34,7 +34,7 @@ impl Tail {
             return;
         }
         let changes = vec![Change::from(ChangeKind::Appended(appended.clone()))];
-        let record = Bytes::from(Record { changes, time: time.0 }.encode_to_vec());
+        let record = Bytes::from(Record::new(changes, time.0).encode_to_vec());
         self.bytes += RECORD_BYTES + record.len();
         self.records.push_back((seq, record));
         while self.bytes > BYTES_MAX

@@ -35,6 +35,7 @@ pub(super) async fn run(node: Arc<Node>, namespaces: Arc<Namespaces>, peers: Arc
 
 /// Returns whether it could read the changes.
 async fn follow(node: &Arc<Node>, namespaces: &Arc<Namespaces>, peers: &Peers) -> bool {
+    node.levels.follow_members();
     // The node that has made a change has done the same in its handler.
     let apply = |keys: &[String]| {
         for (namespace, name, kind) in keys.iter().filter_map(|key| task_queues::queue_of(key)) {

@@ -15,8 +15,8 @@ use uuid::Uuid;
 use super::plan;
 use super::plan::Move;
 use super::sightings::Sightings;
-use crate::Node;
 use crate::shard::SHARD_COUNT;
+use crate::{Node, levels};
 
 /// How many shards move at a time, unless the node leaves. Their callers wait meanwhile.
 const MOVES_MAX: usize = 8;
@@ -140,9 +140,20 @@ impl Ownership {
         if own.iter().any(|shard| !serving.contains_key(shard)) {
             // The last owner may have accepted events that are yet to be matched against new rules.
             self.node.registries.catch_up().await?;
+            self.stop_at_newer_data().await?;
         }
         self.node.shards.open_shards_after(own, |shard, now| self.sightings.downtime(shard, now));
         Ok(())
+    }
+
+    /// A newer node may have written data of its level before it heard that this one has joined. Its note is durable before
+    /// that data, so a node that has got the shard finds the note.
+    async fn stop_at_newer_data(&self) -> Result<(), StoreError> {
+        let Err(newer) = levels::check_store(&*self.node.store).await? else { return Ok(()) };
+        tracing::error!("{newer}");
+        // The end of a vital task ends the process.
+        self.node.vital.spawn("the task that opens shards", std::future::ready(()));
+        std::future::pending().await
     }
 
     /// Has the shards drain that this node gives away next. Returns the moves of those whose calls to apps have ended.

@@ -22,6 +22,17 @@ pub(super) enum Damage {
     Envelope(#[from] Error),
 }
 
+impl Damage {
+    /// Whether only this version cannot read the journal.
+    pub(super) fn is_of_newer_version(&self) -> bool {
+        match self {
+            Self::Record(error) => error.is_of_newer_version(),
+            Self::Envelope(error) => matches!(error, Error::Newer(_)),
+            Self::RecordsMissing | Self::Panicked => false,
+        }
+    }
+}
+
 /// Reads some records of a journal, beginning with `from`; none if there are none up to `to`.
 pub(super) async fn next_records(
     store: &dyn Store,
@@ -45,6 +56,7 @@ pub(super) fn call_error(key: &ExecutionKey, error: Error) -> CallError {
     match error {
         Error::Store(error) => error.into(),
         Error::Deleted => missing(key.kind, &key.id, Some(key.run_id)).into(),
+        Error::Newer(error) => CallError::Unavailable(error.to_string()),
         Error::Damaged { seq, cause } => {
             tracing::error!(
                 ?key,

@@ -9,6 +9,7 @@ mod expiry;
 mod faults;
 mod history;
 mod isolation;
+mod levels;
 mod life;
 mod memory;
 mod messages;

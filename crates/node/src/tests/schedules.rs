@@ -23,7 +23,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3600);
 
 /// Creates a schedule.
-async fn create(env: &TestEnv, interval: Duration, overlap: Overlap) {
+pub(super) async fn create(env: &TestEnv, interval: Duration, overlap: Overlap) {
     let spec = ScheduleSpec {
         interval: vec![IntervalSpec { interval: Some(wire(interval)), phase: None }],
         ..Default::default()

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use cold::Buckets;
-use node::peers::{COLD_LEVEL, Contact, Kind, PeerRequest, Peers};
+use engine::values::level;
+use node::peers::{Contact, Kind, PeerRequest, Peers};
 use tokio::sync::Semaphore;
 use uuid::Uuid;
 
@@ -47,7 +48,7 @@ impl Stores {
         let read = peers.membership.heartbeat().await;
         read.map_err(|error| format!("the members of the cluster cannot be read: {error}"))?;
         let others = peers.others();
-        if let Some(older) = others.iter().find(|it| Contact::of(it).is_below(COLD_LEVEL)) {
+        if let Some(older) = others.iter().find(|it| Contact::of(it).is_below(level::COLD)) {
             return Err(format!("the node {} runs an older version; upgrade it", older.name));
         }
         if others.is_empty() {

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use api::RecallMode;
 use cold::Host;
 use engine::Namespace;
+use engine::values::level;
 use futures_util::future::BoxFuture;
 use node::Node;
-use node::peers::{Contact, LEADER_SHARD, SAFEGUARDS_LEVEL};
+use node::peers::{Contact, LEADER_SHARD};
 use node::registry::namespaces::Namespaces;
 use uuid::Uuid;
 
@@ -68,7 +69,7 @@ impl Host for NodeHost {
 
     fn has_older_member(&self) -> bool {
         let mut others = self.node.peers.iter().flat_map(|peers| peers.others());
-        others.any(|member| Contact::of(&member).is_below(SAFEGUARDS_LEVEL))
+        others.any(|member| Contact::of(&member).is_below(level::SAFEGUARDS))
     }
 
     fn is_recalling(&self) -> bool {

@@ -1,7 +1,8 @@
 //! `steadfast migrate`: prepares a PostgreSQL database or a Cassandra keyspace for this version.
 
 use cassandra::{CassandraAddress, FORMAT, Keyspace};
-use node::peers::{COLD_LEVEL, Contact};
+use engine::values::level;
+use node::peers::Contact;
 use store::{Member, Migration, PostgresAddress, PostgresError, PostgresStore};
 
 use super::context::remark;
@@ -56,7 +57,7 @@ async fn create_keyspace(flags: &Migrate, address: &CassandraAddress) -> Result<
 }
 
 async fn older_node(address: &PostgresAddress) -> Result<Option<String>, PostgresError> {
-    let is_older = |it: &&Member| it.holds_lease() && Contact::of(it).is_below(COLD_LEVEL);
+    let is_older = |it: &&Member| it.holds_lease() && Contact::of(it).is_below(level::COLD);
     let view = PostgresStore::view(address).await?;
     Ok(view.members.iter().find(is_older).map(|member| member.name.to_string()))
 }

@@ -124,6 +124,21 @@ impl PostgresStore {
         of_pack_index(address, packs::totals()).await
     }
 
+    /// As [`Store::meta_scan`](crate::Store::meta_scan), without joining the cluster.
+    ///
+    /// # Errors
+    /// Why the database cannot be used.
+    #[doc(hidden)]
+    pub async fn notes(
+        address: &PostgresAddress,
+        prefix: &str,
+    ) -> Result<Vec<(String, bytes::Bytes)>, PostgresError> {
+        let mut connection = connect(address, Purpose::Point).await?;
+        let notes = point::meta_scan(prefix).run(&mut connection).await;
+        connection.close();
+        notes.map_err(|error| PostgresError::Refused(error.to_string()))
+    }
+
     /// As [`Packs::list`](crate::packs::Packs::list), without joining the cluster.
     ///
     /// # Errors

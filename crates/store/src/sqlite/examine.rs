@@ -52,6 +52,15 @@ impl Examination {
         point::meta_get(&self.conn, key).map_err(|cause| open_error(&self.path, &cause))
     }
 
+    /// As [`Store::meta_scan`](crate::Store::meta_scan).
+    ///
+    /// # Errors
+    /// When the file cannot be read.
+    #[doc(hidden)]
+    pub fn meta_scan(&self, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
+        point::meta_scan(&self.conn, prefix).map_err(|cause| open_error(&self.path, &cause))
+    }
+
     /// As [`Packs::totals`](crate::packs::Packs::totals).
     ///
     /// # Errors

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use prost::{EncodeError, Message as _};
 use uuid::Uuid;
 
-use crate::machine::Journaled;
+use crate::machine::{Journaled, known};
 pub(super) use crate::values::formats::function_run::change::Kind as ChangeKind;
 use crate::values::formats::function_run::{
     Call, Change, FunctionStep, Metadata, MetadataChanged, StepEnded, Stored,
@@ -147,10 +147,26 @@ impl Journaled for State {
             .then(|| Self::of(id, run_id, Stored::default()))
     }
 
+    fn admits(&self, change: &Change) -> bool {
+        let stored = &self.stored;
+        match known(change.kind.as_ref()) {
+            ChangeKind::Created(_) => stored.seq == 0,
+            ChangeKind::StepBegun(step) => !stored.steps.contains_key(&step.id),
+            ChangeKind::StepEnded(end) => {
+                stored.steps.get(&end.id).is_some_and(|it| it.ended.is_none())
+            }
+            ChangeKind::CallEnded(id) => stored.calls.contains_key(id),
+            ChangeKind::Answered(last) => {
+                (stored.answered..=stored.answered + stored.outbox.len() as u64).contains(last)
+            }
+            ChangeKind::Closed(_) => stored.closed.is_none(),
+            _ => true,
+        }
+    }
+
     fn apply(&mut self, change: &Change, now: Timestamp) {
         let stored = &mut self.stored;
-        let Some(kind) = change.kind.clone() else { return };
-        match kind {
+        match known(change.kind.clone()) {
             ChangeKind::Created(created) => {
                 stored.last_end =
                     created.start.events.iter().map(|event| event.time).max().unwrap_or_default();

@@ -72,7 +72,7 @@ fn of_changes<C: Message + Default + Debug>(
     record: Bytes,
     read: fn(C) -> Option<Loss>,
 ) -> Result<Vec<Loss>, DecodeError> {
-    let Record { changes, time } = Record::<C>::decode(record)?;
+    let Record { changes, time, .. } = Record::<C>::decode(record)?;
     let losses = changes.into_iter().filter_map(read);
     Ok(losses.map(|loss| Loss { time: Some(Timestamp(time)), ..loss }).collect())
 }

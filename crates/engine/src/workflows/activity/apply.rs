@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::record::{AttemptEnded, Change, ChangeKind, Closed, Created, OptionsUpdated, Reset};
 use super::state::{Callback, Core, PendingReset, Phase, State, Status};
-use crate::machine::{CallbackAttempted, ExecutionState, Journaled};
+use crate::machine::{CallbackAttempted, ExecutionState, Journaled, known};
 use crate::values::downtime::Downtime;
 use crate::values::time::Timestamp;
 
@@ -34,10 +34,30 @@ impl Journaled for State {
         }
     }
 
+    fn admits(&self, change: &Change) -> bool {
+        let status = self.status();
+        match known(change.kind.as_ref()) {
+            ChangeKind::Started(_) => status.is_open() && !status.has_attempt(),
+            ChangeKind::Heartbeat(_) => status.has_attempt(),
+            ChangeKind::AttemptEnded(_)
+            | ChangeKind::Closed(_)
+            | ChangeKind::CancelRequested(_)
+            | ChangeKind::Paused(_)
+            | ChangeKind::Unpaused(_)
+            | ChangeKind::Reset(_)
+            | ChangeKind::OptionsUpdated(_) => status.is_open(),
+            ChangeKind::CallbackAttempted(attempted) => {
+                attempted.index < self.core.callbacks.len() as u64
+            }
+            ChangeKind::Created(_) => self.core.seq == 0,
+            ChangeKind::Attached(_) | ChangeKind::Deleting(_) => true,
+        }
+    }
+
     fn apply(&mut self, change: &Change, time: Timestamp) {
         let time = time.0;
         let core = &mut self.core;
-        let Some(kind) = &change.kind else { return };
+        let kind = known(change.kind.as_ref());
         match kind {
             // The state was created from it.
             ChangeKind::Created(_) => {}

@@ -10,7 +10,7 @@ use crate::values::time::Timestamp;
 
 /// Adds what a record says.
 pub(crate) fn read(attempts: &mut Attempts, record: Bytes) -> Result<(), DecodeError> {
-    let Record::<Change> { changes, time } = Record::decode(record)?;
+    let Record::<Change> { changes, time, .. } = Record::decode(record)?;
     for kind in changes.into_iter().filter_map(|change| change.kind) {
         match kind {
             ChangeKind::Created(_) => attempts.scheduled(0),

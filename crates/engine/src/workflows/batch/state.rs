@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::job::{Job, Page, Progress};
 use super::record::{Change, ChangeKind, Created};
-use crate::machine::{ExecutionState, Journaled, Machine, Reply, Step};
+use crate::machine::{ExecutionState, Journaled, Machine, Reply, Step, known};
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
@@ -148,12 +148,18 @@ impl Journaled for State {
         }
     }
 
+    fn admits(&self, change: &Change) -> bool {
+        match known(change.kind.as_ref()) {
+            ChangeKind::Created(_) => self.seq == 0,
+            _ => self.is_open(),
+        }
+    }
+
     fn apply(&mut self, change: &Change, time: Timestamp) {
-        if let Some(kind) = &change.kind {
-            self.progress.apply(kind, time);
-            if matches!(kind, ChangeKind::Page(_)) {
-                self.live = Page::default();
-            }
+        let kind = known(change.kind.as_ref());
+        self.progress.apply(kind, time);
+        if matches!(kind, ChangeKind::Page(_)) {
+            self.live = Page::default();
         }
     }
 

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::record::{Change, ChangeKind, Closed, Created};
 use super::state::{Core, State};
-use crate::machine::{ExecutionState, Journaled};
+use crate::machine::{ExecutionState, Journaled, known};
 use crate::values::formats::nexus_operation::Snapshot;
 use crate::values::time::Timestamp;
 use crate::workflows::nexus::operation::NexusOperation;
@@ -35,8 +35,20 @@ impl Journaled for State {
         }
     }
 
+    fn admits(&self, change: &Change) -> bool {
+        match known(change.kind.as_ref()) {
+            ChangeKind::Created(_) => self.core.seq == 0,
+            ChangeKind::CancelRequested(_) => self.is_open() && self.core.cancel.is_none(),
+            ChangeKind::CancelEnded(_) => self.core.cancel.is_some(),
+            ChangeKind::AttemptFailed(_) | ChangeKind::Started(_) | ChangeKind::Closed(_) => {
+                self.is_open()
+            }
+            ChangeKind::Attached(_) | ChangeKind::Deleting(_) => true,
+        }
+    }
+
     fn apply(&mut self, change: &Change, time: Timestamp) {
-        let Some(kind) = &change.kind else { return };
+        let kind = known(change.kind.as_ref());
         match kind {
             // The state was created from it.
             ChangeKind::Created(_) => {}

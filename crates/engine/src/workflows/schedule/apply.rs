@@ -18,7 +18,7 @@ use super::state::{
     Core, INITIAL_CONFLICT_TOKEN, OutboxEntry, RECENT_MAX, Recent, RequestedStart, Running, State,
     catchup_window, overlap_policy,
 };
-use crate::machine::Journaled;
+use crate::machine::{Journaled, known};
 use crate::values::time::{Timestamp, duration};
 
 /// How many request ids a schedule remembers.
@@ -36,8 +36,25 @@ impl Journaled for State {
         }
     }
 
+    fn admits(&self, change: &Change) -> bool {
+        let core = &self.core;
+        let is_buffered = |number: u64| core.buffer.iter().any(|start| start.number == number);
+        let is_requested = |number: u64| core.requested.iter().any(|it| it.start.number == number);
+        match known(change.kind.as_ref()) {
+            ChangeKind::Created(_) => core.seq == 0,
+            ChangeKind::Buffered(start) => start.number > core.last_number,
+            ChangeKind::Skipped(number) | ChangeKind::Dropped(number) => is_buffered(*number),
+            ChangeKind::StartRequested(requested) => is_buffered(requested.number),
+            ChangeKind::Started(started) => is_requested(started.number),
+            ChangeKind::Refused(refused) => is_requested(refused.number),
+            ChangeKind::Stopped(stop) => core.running.iter().any(|it| it.number == stop.number),
+            ChangeKind::Acknowledged(seq) => core.outbox.iter().any(|queued| queued.seq == *seq),
+            _ => true,
+        }
+    }
+
     fn apply(&mut self, change: &Change, at: Timestamp) {
-        let Some(kind) = &change.kind else { return };
+        let kind = known(change.kind.as_ref());
         self.fold_health(kind, at);
         let core = &mut self.core;
         if !matches!(kind, ChangeKind::ProcessedTo(_)) {

@@ -16,7 +16,7 @@ impl State {
         let (time, imported) = (core.changed_time, Box::new(imported(&core)));
         let changes =
             [ChangeKind::Created(Box::new(created(core))), ChangeKind::Imported(imported)];
-        Record { changes: changes.map(Change::from).into(), time }.encode_to_vec().into()
+        Record::new(changes.map(Change::from).into(), time).encode_to_vec().into()
     }
 }
 

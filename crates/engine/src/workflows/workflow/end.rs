@@ -93,12 +93,8 @@ impl Step<'_> {
         if self.event_count == 0 && self.changes.is_empty() {
             return None;
         }
-        Some(Record {
-            history: std::mem::take(&mut self.history).into(),
-            changes: std::mem::take(&mut self.changes),
-            time: self.time().0,
-            stored: None,
-        })
+        let history = std::mem::take(&mut self.history).into();
+        Some(Record::new(history, std::mem::take(&mut self.changes), self.time().0))
     }
 
     /// Effects for the messages that this step queued.

@@ -140,15 +140,7 @@ fn copy(events: Vec<HistoryEvent>, created: Created) -> Vec<Bytes> {
             || events.peek().is_none_or(|next| next.event_type() == EventType::WorkflowTaskStarted);
         if is_cut {
             let (history, changes) = (std::mem::take(&mut history), std::mem::take(&mut changes));
-            records.push(
-                Record {
-                    history: history.into(),
-                    changes,
-                    time: event_time(&event).0,
-                    stored: None,
-                }
-                .encode(),
-            );
+            records.push(Record::new(history.into(), changes, event_time(&event).0).encode());
         }
     }
     records

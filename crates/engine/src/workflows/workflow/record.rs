@@ -14,7 +14,15 @@ pub use crate::values::formats::workflow::{
     WorkflowTaskAttempt,
 };
 
+use crate::values::level::Marks;
+
 impl Record {
+    /// `history` is an encoded `History`.
+    pub fn new(history: Bytes, changes: Vec<Change>, time: i64) -> Self {
+        let Marks { level, has_ignorable } = Marks::of(&changes);
+        Self { history, changes, time, stored: None, level, has_ignorable }
+    }
+
     pub fn encode(&self) -> Bytes {
         self.encode_to_vec().into()
     }

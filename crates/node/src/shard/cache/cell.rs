@@ -7,7 +7,7 @@ use base::memory_budget::{MemoryBudget, Share};
 use bytes::Bytes;
 use chunks::Packer;
 use engine::execution::{Execution, Record, RowAnswer};
-use engine::owned_rows::Ticket;
+use engine::owned_rows::{RowOwner, Ticket};
 use engine::values::ids::EventId;
 use engine::values::time::Timestamp;
 use proto::temporal::api::query::v1::WorkflowQuery;
@@ -74,7 +74,7 @@ pub(crate) struct Cell {
     pub(crate) row_work: Option<Box<RowWork>>,
     /// The audit entries of updates that are not accepted yet, by the ids of the updates.
     pub(crate) update_entries: Vec<(Arc<str>, Arc<PendingEntry>)>,
-    /// A whole short journal, for [`Cell::check_fold`].
+    /// A whole short journal, for [`Cell::check_step`].
     #[cfg(debug_assertions)]
     pub(crate) journal: Option<Vec<Bytes>>,
 }
@@ -251,29 +251,12 @@ impl Cell {
         self.bytes_since = self.bytes_since.saturating_add(bytes);
     }
 
-    /// In debug builds, panics if the state after a step is not the fold of the journal and the step's record. The check
-    /// reads the whole journal, so it ends when that gets long or has an envelope.
-    #[cfg_attr(not(debug_assertions), expect(clippy::unused_self))]
-    pub(crate) fn check_fold(&mut self, record: Option<&Record>) {
-        #[cfg(not(debug_assertions))]
-        let _ = record;
-        #[cfg(debug_assertions)]
-        {
-            /// Journals with more records are not checked.
-            const CHECKED_MAX: usize = 64;
-            let Some(journal) = &mut self.journal else {
-                return;
-            };
-            if journal.len() > CHECKED_MAX {
-                self.journal = None;
-                return;
-            }
-            let records = &mut journal.iter().cloned().chain(record.map(Record::encode));
-            let id = Arc::clone(&self.key.id);
-            let folded = Execution::load(self.key.kind, id, self.key.run_id, None, records);
-            let same = folded.as_ref().is_ok_and(|folded| folded.same_durable(&self.state));
-            assert!(same, "not the fold of its journal: {:#?}\nfolded: {folded:#?}", self.state);
-        }
+    /// Its state, if the caller knows that it is a queue set or an event bus.
+    pub(crate) fn owner_mut(&mut self) -> &mut dyn RowOwner {
+        let Some(owner) = self.state.row_owner_mut() else {
+            unreachable!("{} owns no rows", self.key.id);
+        };
+        owner
     }
 
     pub(crate) fn snapshotted(&mut self, bytes: usize) {

@@ -4,10 +4,11 @@
 //! last came by. A run that closes leaves much sooner.
 //!
 //! A [`cell`] is one execution, with its [`envelopes`] and its [`wake_at`]. A [`reader`] reads one for a caller.
-//! [`running_attempts`] outlive their cells.
+//! [`running_attempts`] outlive their cells. [`invariants`] has what holds after each step.
 
 pub(super) mod cell;
 pub(super) mod envelopes;
+mod invariants;
 pub(super) mod reader;
 pub(super) mod running_attempts;
 pub(super) mod wake_at;
@@ -50,6 +51,11 @@ impl Equivalent<ExecutionId> for ExecutionIdRef<'_> {
 
 fn id_of(key: &ExecutionKey) -> ExecutionId {
     ExecutionId { namespace: key.namespace, kind: key.kind, id: Arc::clone(&key.id) }
+}
+
+#[track_caller]
+fn left_memory(run_id: Uuid) -> ! {
+    unreachable!("the run {run_id} has left memory while the shard works on it");
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -165,6 +171,20 @@ impl Cache {
         self.cells.get_mut(&run_id).map(Box::as_mut)
     }
 
+    /// A run that the caller has found in memory.
+    #[track_caller]
+    pub(super) fn cell(&self, run_id: Uuid) -> &Cell {
+        let Some(cell) = self.get(run_id) else { left_memory(run_id) };
+        cell
+    }
+
+    /// As [`Self::cell`].
+    #[track_caller]
+    pub(super) fn cell_mut(&mut self, run_id: Uuid) -> &mut Cell {
+        let Some(cell) = self.get_mut(run_id) else { left_memory(run_id) };
+        cell
+    }
+
     pub(super) fn contains(&self, run_id: Uuid) -> bool {
         self.cells.contains_key(&run_id)
     }
@@ -202,7 +222,8 @@ impl Cache {
             self.clock.retain(|run_id| self.cells.contains_key(run_id));
         }
         self.clock.push_back(run_id);
-        self.cells.insert(run_id, cell);
+        let other = self.cells.insert(run_id, cell);
+        assert!(other.is_none(), "the run {run_id} is in memory twice");
     }
 
     /// Remembers a quarantined run as the current one, unless a newer one is known.
@@ -213,31 +234,31 @@ impl Cache {
 
     /// Counts a run's bytes and attempts again, after a step.
     pub(super) fn recount(&mut self, run_id: Uuid) {
-        if let Some(cell) = self.cells.get_mut(&run_id) {
-            let weight = cell.estimate();
-            self.bytes = self.bytes - cell.weight + weight;
-            cell.weight = weight;
-            self.attempts.update(cell);
-            cell.count(&self.waiting, &self.pinned);
-        }
+        let Some(cell) = self.cells.get_mut(&run_id) else { left_memory(run_id) };
+        let weight = cell.estimate();
+        self.bytes = self.bytes - cell.weight + weight;
+        cell.weight = weight;
+        self.attempts.update(cell);
+        cell.count(&self.waiting, &self.pinned);
     }
 
-    pub(super) fn remove(&mut self, run_id: Uuid) -> Option<Box<Cell>> {
-        let cell = self.cells.remove(&run_id)?;
+    #[track_caller]
+    pub(super) fn remove(&mut self, run_id: Uuid) -> Box<Cell> {
+        let Some(cell) = self.cells.remove(&run_id) else { left_memory(run_id) };
         self.bytes -= cell.weight;
         let id =
             ExecutionIdRef { namespace: cell.key.namespace, kind: cell.key.kind, id: &cell.key.id };
         if self.current.get(&id) == Some(&Current::Run(run_id)) {
             self.current.remove(&id);
         }
-        Some(cell)
+        cell
     }
 
     /// Takes a run out of memory. It is not loaded before the tombstone's commit is durable.
-    pub(super) fn bury(&mut self, run_id: Uuid, tombstone: Tombstone) -> Option<Box<Cell>> {
-        let cell = self.remove(run_id)?;
+    pub(super) fn bury(&mut self, run_id: Uuid, tombstone: Tombstone) -> Box<Cell> {
+        let cell = self.remove(run_id);
         self.put_tombstone(&cell.key, cell.current, tombstone);
-        Some(cell)
+        cell
     }
 
     /// Keeps a run out of memory until the tombstone's commit is durable.
@@ -247,6 +268,7 @@ impl Cache {
         current: bool,
         tombstone: Tombstone,
     ) {
+        assert!(!self.contains(key.run_id), "the run {} has a tombstone and a state", key.run_id);
         self.attempts.remove(key.run_id);
         self.tombstones.insert(key.run_id, tombstone);
         if current {
@@ -278,7 +300,7 @@ impl Cache {
         let lost = self.cells.values().filter(|cell| is_lost(cell));
         let lost = Vec::from_iter(lost.map(|cell| cell.key.run_id));
         lost.iter().for_each(|run_id| self.attempts.remove(*run_id));
-        lost.into_iter().filter_map(|run_id| self.remove(run_id).map(|cell| *cell)).collect()
+        lost.into_iter().map(|run_id| *self.remove(run_id)).collect()
     }
 
     /// Notes that a run has closed.
@@ -301,7 +323,7 @@ impl Cache {
                     .get_mut(run_id)
                     .is_some_and(|cell| cell.last_commit <= durable && !cell.is_pinned(now))
                 {
-                    evicted.extend(self.remove(run_id));
+                    evicted.push(self.remove(run_id));
                 }
             }
         }
@@ -322,12 +344,30 @@ impl Cache {
                 continue;
             };
             if !cell.touched && cell.last_commit <= durable && !cell.is_pinned(now) {
-                return self.remove(run_id);
+                return Some(self.remove(run_id));
             }
             cell.touched = false;
             self.clock.push_back(run_id);
         }
         None
+    }
+
+    /// Compares the counters and the current runs with the cells. This reads all of them, so it passes over a large cache.
+    pub(super) fn check(&self) {
+        const CHECKED_MAX: usize = 64;
+        if self.cells.len() > CHECKED_MAX {
+            return;
+        }
+        let weights = self.cells.values().map(|cell| cell.weight);
+        assert_eq!(self.bytes, weights.sum::<usize>(), "the bytes of the cache");
+        for (run_id, cell) in &self.cells {
+            let is_current = self.current.get(&id_of(&cell.key)) == Some(&Current::Run(*run_id));
+            assert!(
+                cell.current || !is_current,
+                "the current run {run_id} does not know that it is"
+            );
+            assert!(!self.tombstones.contains_key(run_id), "{run_id} has a tombstone and a state");
+        }
     }
 
     pub(super) fn into_cells(self) -> impl Iterator<Item = Box<Cell>> {

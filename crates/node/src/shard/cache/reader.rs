@@ -29,9 +29,8 @@ where
 
 impl<T: Send, F: FnOnce(&Cell) -> T + Send> StateRead for Reader<T, F> {
     fn read(&mut self, cell: &Cell) {
-        if let Some(read) = self.read.take() {
-            self.seen = Some(read(cell));
-        }
+        let Some(read) = self.read.take() else { unreachable!("a reader reads twice") };
+        self.seen = Some(read(cell));
     }
 
     fn is_abandoned(&self) -> bool {
@@ -42,8 +41,8 @@ impl<T: Send, F: FnOnce(&Cell) -> T + Send> StateRead for Reader<T, F> {
 impl<T: Send, F: Send> Answer for Reader<T, F> {
     fn send(self: Box<Self>, outcome: Result<(), CallError>) {
         let seen = self.seen;
-        let answer = outcome.and_then(|()| {
-            seen.ok_or_else(|| CallError::Unavailable("the execution was not read".to_owned()))
+        let answer = outcome.map(|()| {
+            seen.unwrap_or_else(|| unreachable!("a reader gets an answer, but has read nothing"))
         });
         // The caller may have disconnected.
         let _ = self.answer.send(answer);

@@ -20,6 +20,7 @@ use super::release::Release;
 use super::trace::CommitSpans;
 use crate::shard::cache::cell::CommitId;
 use crate::shard::counters::Counters;
+use crate::shard::hash_slot::shard_of;
 
 /// The shard takes more requests only while fewer writes wait for the disk: a new one waits behind them.
 const WRITES_MAX: usize = 32;
@@ -176,6 +177,8 @@ impl Pipeline {
 
     /// Puts a write into the next batch, with the audit entry of the present call. Returns the number of its commit.
     pub(crate) fn write(&mut self, write: Write) -> CommitId {
+        assert_eq!(shard_of(write.key.slot), self.shard, "a write is for another shard");
+        assert!(self.epoch > 0, "shard {} writes before its first epoch", self.shard);
         let totals = Totals::of(&write, self.firing_deadlines);
         self.pending.add(totals);
         self.gathered.add(totals);
@@ -212,21 +215,23 @@ impl Pipeline {
             return Some(release);
         }
         if until >= self.next {
+            // Otherwise it would wait for a commit that may never come.
+            assert!(until == self.next && !self.writes.is_empty(), "commit {until} has no write");
             self.releases.push(release);
             return None;
         }
-        let index = usize::try_from(until - durable - 1).unwrap_or(usize::MAX);
-        match self.flying.get_mut(index) {
-            Some(flight) => flight.releases.push(release),
-            // Numbers between the durable and the next one are all in flight.
-            None => self.releases.push(release),
-        }
+        // The numbers between the durable and the next one are all in flight.
+        self.flying[(until - durable - 1) as usize].releases.push(release);
         None
     }
 
     /// Gives the next batch to the store, unless it is empty.
     pub(crate) fn flush(&mut self, store: &dyn Store, clock: &dyn Clock) {
         if self.writes.is_empty() {
+            debug_assert!(
+                self.audit.is_empty(),
+                "an audit entry waits for a commit without a write"
+            );
             return;
         }
         clock.commits(store);

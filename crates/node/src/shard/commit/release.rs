@@ -205,7 +205,7 @@ fn send(reply_to: ReplyTo, sent: AddressedMessage, outside: &Outside) {
 pub(crate) fn deliver(target: Target, call: MessageCall, inboxes: &Inboxes) -> Option<MessageCall> {
     match inboxes.send(target, Call::Message(Box::new(call)))? {
         Call::Message(call) => Some(*call),
-        _ => None,
+        _ => unreachable!("an inbox gives back the call that it has got"),
     }
 }
 

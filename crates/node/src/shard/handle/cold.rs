@@ -107,6 +107,9 @@ impl Shards {
             let (id, records) = (Arc::clone(&key.id), &mut records.into_iter().map(|(_, it)| it));
             match Execution::load(key.kind, id, key.run_id, None, records) {
                 Ok(whole) if whole.seq() == last => Ok(Box::new(whole)),
+                Err(error) if error.is_of_newer_version() => {
+                    Err(CallError::Unavailable(error.to_string()))
+                }
                 folded => {
                     let cause =
                         folded.map_or_else(Damage::from, |_| Damage::RecordsMissing).to_string();

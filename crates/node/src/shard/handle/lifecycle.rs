@@ -25,6 +25,7 @@ use tokio::time::timeout;
 use super::streams::Streams;
 use super::{Shards, Shared};
 use crate::formats::Formats;
+use crate::levels::Levels;
 use crate::lost_commits::LostCommits;
 use crate::matching::Matching;
 use crate::registry::catalogs::Catalogs;
@@ -70,6 +71,7 @@ pub(crate) struct ShardOptions {
     pub statistics: Arc<Statistics>,
     pub metrics: Arc<Metrics>,
     pub formats: Formats,
+    pub levels: Levels,
     pub lost_commits: LostCommits,
     pub vital: Vital,
     /// The shards drop it when they have offered all tasks that were ready in the store.
@@ -109,6 +111,7 @@ impl Shards {
         let (stream_checks, checks_to, checks) = StreamChecks::new(options.formats.clone());
         let parts = Parts {
             formats: options.formats,
+            levels: options.levels,
             store: Arc::clone(&store),
             outside: Outside {
                 matching: options.matching,

@@ -24,9 +24,7 @@ impl Shard {
         run_id: Uuid,
         answer: AnswerTo<()>,
     ) {
-        let Some(cell) = self.cache.get_mut(run_id) else {
-            return;
-        };
+        let cell = self.cache.cell_mut(run_id);
         let mut outcome = Ok(());
         let state = &cell.state;
         if state.is_open() || (state.has_messages() && !state.is_deleting()) {
@@ -41,9 +39,7 @@ impl Shard {
 
     /// Deletes a closed run, unless it has messages to deliver.
     pub(super) fn remove_if_silent(&mut self, run_id: Uuid) {
-        let Some(cell) = self.cache.get(run_id) else {
-            return;
-        };
+        let cell = self.cache.cell(run_id);
         if cell.state.is_open() || cell.state.has_messages() {
             return;
         }
@@ -52,8 +48,7 @@ impl Shard {
         let commit = self.write_deletion(key);
         self.expiry.left_changed(run_id);
         let cell = self.cache.bury(run_id, Tombstone::Deleted(commit));
-        let waiting = cell.and_then(|cell| cell.waiting);
-        self.refuse_waiting(waiting, commit, &CallError::Rejected(missing));
+        self.refuse_waiting(cell.waiting, commit, &CallError::Rejected(missing));
     }
 
     /// Deletes a quarantined run without reading it. Only its journal says which executions wait for it to close, but the

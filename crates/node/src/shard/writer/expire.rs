@@ -49,6 +49,9 @@ impl Shard {
         }
         let broken = self.quarantine.get(key.run_id);
         if let Some(Broken::Quarantined(run)) = broken {
+            if run.newer.is_some() {
+                return Verdict::Again;
+            }
             self.delete_unread(&run.clone());
             return Verdict::Done;
         }

@@ -95,10 +95,9 @@ impl Shard {
     fn clock_was_set_back(&mut self, now: Timestamp) {
         let armed: Vec<Uuid> = self.cache.armed().map(|(_, run_id)| run_id).collect();
         for run_id in armed {
-            if let Some(cell) = self.cache.get_mut(run_id) {
-                cell.armed = Some(now);
-                cell.clock_was_set_back = cell.state.is_open();
-            }
+            let cell = self.cache.cell_mut(run_id);
+            cell.armed = Some(now);
+            cell.clock_was_set_back = cell.state.is_open();
         }
         self.deadlines.rebuild(self.cache.armed());
     }
@@ -121,9 +120,7 @@ impl Shard {
             NamespaceLookup::Deleted(_) => return,
             NamespaceLookup::Unknown => return self.arm(run_id, Some(now.after(RESEND_AFTER))),
         };
-        let Some(cell) = self.cache.get_mut(run_id) else {
-            return;
-        };
+        let cell = self.cache.cell_mut(run_id);
         let deadline = cell.deadline(namespace.retention);
         let clock_was_set_back = std::mem::take(&mut cell.clock_was_set_back);
         if deadline.is_none_or(|at| at > now) {
@@ -135,7 +132,12 @@ impl Shard {
         }
         match cell.deletion_at(namespace.retention).filter(|at| *at <= now) {
             // If more is due than one step may do, this arms the run again at once.
-            None => self.step_alone(&namespace, run_id, Input::Deadline),
+            None => {
+                if !self.step_alone(&namespace, run_id, Input::Deadline) {
+                    self.cache.cell_mut(run_id).armed = None;
+                    self.arm(run_id, Some(now.after(RESEND_AFTER)));
+                }
+            }
             Some(at) => match self.kept_until(&namespace, at, now) {
                 Some(until) => self.arm(run_id, Some(until)),
                 None => self.remove_if_silent(run_id),

@@ -116,7 +116,8 @@ impl Loads {
         if let Some(result) = (&mut load).now_or_never() {
             return Some(result);
         }
-        self.parked.entry(id_of(target)).or_default();
+        let other = self.parked.insert(id_of(target), VecDeque::new());
+        assert!(other.is_none(), "two loads of {} are under way", target.id);
         let target = target.clone();
         self.under_way.push(Box::pin(async move { (target, load.await) }));
         None
@@ -125,7 +126,9 @@ impl Loads {
     pub(super) fn poll_loaded(&mut self, context: &mut Context<'_>) -> Poll<LoadEnded> {
         match self.under_way.poll_next_unpin(context) {
             Poll::Ready(Some((target, result))) => {
-                let waiting = self.parked.remove(&target.id()).unwrap_or_default();
+                let Some(waiting) = self.parked.remove(&target.id()) else {
+                    unreachable!("the load of {} has no queue of calls", target.id);
+                };
                 Poll::Ready((target, result, waiting))
             }
             Poll::Ready(None) | Poll::Pending => Poll::Pending,

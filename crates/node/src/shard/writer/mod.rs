@@ -5,11 +5,13 @@
 //! and deadlines wait, and namespaces take turns.
 //!
 //! - [`serve`]: finds the execution of a call. [`load`], [`eviction`]: how executions enter and leave memory.
+//! - [`decide`]: runs the engine, and keeps its panics and the records of too high a level from the store.
 //! - [`step`], [`start`], [`read`], [`query`], [`update`], [`reset`], [`delete`], [`expire`]: what is done to an execution.
 //! - [`row_owners`]: queue sets and event buses. [`permits`]: limit rules. [`outbox`]: messages to send again.
 //! - [`deadlines`], [`fire`], [`sleep`]: when there is work. [`epoch`], [`quarantine`]: what follows from failures.
 
 mod deadlines;
+mod decide;
 mod delete;
 mod epoch;
 mod eviction;
@@ -55,7 +57,7 @@ use self::load::Loads;
 use self::permits::by_run::PermitsByRun;
 use self::quarantine::Quarantine;
 use super::CallError;
-use super::answer::{AnswerTo, Decided};
+use super::answer::{self, AnswerTo};
 use super::cache::Cache;
 use super::cache::cell::{CommitId, Waiting};
 use super::cache::running_attempts::RunningAttempts;
@@ -68,6 +70,7 @@ use super::inbox::call::{Call, InboxEntry, Target, WakeUp, WakeUpPermit};
 use super::sequencer::Sequencer;
 use super::wake_ups::Note;
 use crate::formats::Formats;
+use crate::levels::Levels;
 use crate::lost_commits::LostCommits;
 use crate::registry::namespaces::NamespaceLookup;
 
@@ -89,6 +92,7 @@ pub(super) struct Parts {
     pub(super) seed: u64,
     pub(super) limits: Arc<Limits>,
     pub(super) formats: Formats,
+    pub(super) levels: Levels,
     /// For all shards together.
     pub(super) cache_bytes_max: usize,
     pub(super) waiting: Arc<MemoryBudget>,
@@ -107,6 +111,7 @@ pub(super) struct Shard {
     seed: u64,
     limits: Arc<Limits>,
     formats: Formats,
+    levels: Levels,
     counters: Arc<Counters>,
     lost_commits: LostCommits,
 
@@ -189,6 +194,7 @@ impl Shard {
             seed,
             limits: parts.limits,
             formats: parts.formats,
+            levels: parts.levels,
             counters: parts.counters,
             lost_commits: parts.lost_commits,
         }
@@ -245,6 +251,9 @@ impl Shard {
             holds_batch = std::mem::take(&mut self.expects_claims) && !holds_batch;
             if !holds_batch {
                 self.pipeline.flush(self.store.as_ref(), self.clock.as_ref());
+            }
+            if cfg!(debug_assertions) {
+                self.cache.check();
             }
             self.clock.turned(self.id, &mut || self.waits());
             self.shutdown
@@ -419,7 +428,7 @@ impl Shard {
             // The caller may have disconnected.
             let _ = caller.send(answer);
         } else {
-            self.hold(until, Release::Answer(Box::new(Decided(caller, answer)), Ok(())));
+            self.hold(until, Release::Answer(Box::new(answer::Decided(caller, answer)), Ok(())));
         }
     }
 
@@ -445,9 +454,4 @@ impl Shard {
             self.carry_out(release);
         }
     }
-}
-
-/// A caller finds a run in memory before it acts, so this does not happen.
-fn left_memory() -> CallError {
-    CallError::Unavailable("the execution left memory".to_owned())
 }

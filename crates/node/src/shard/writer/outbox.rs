@@ -10,7 +10,7 @@ impl Shard {
     /// The receiver could not take a message of this run.
     pub(super) fn message_failed(&mut self, run_id: Uuid, seq: u64) {
         let now = self.now();
-        let Some(cell) = self.cache.get_mut(run_id) else { return };
+        let cell = self.cache.cell_mut(run_id);
         if let Some(owner) = cell.state.row_owner_mut() {
             owner.message_failed(seq, now);
             let commit = cell.last_commit;
@@ -29,9 +29,7 @@ impl Shard {
         self.resend.iter_mut().for_each(|(at, ..)| *at = now);
         let owners = self.cache.states().filter(|it| it.row_owner().is_some());
         for run_id in Vec::from_iter(owners.map(|owner| owner.run_id())) {
-            let Some(cell) = self.cache.get_mut(run_id) else { continue };
-            let Some(owner) = cell.state.row_owner_mut() else { continue };
-            owner.resend_now(now);
+            self.cache.cell_mut(run_id).owner_mut().resend_now(now);
             self.rearm(run_id);
         }
     }
@@ -39,7 +37,9 @@ impl Shard {
     /// Sends the first message that waits again, unless it has been answered meanwhile. The next ones of the same run go with it:
     /// in a later round, they could reach a receiver that has just refused the first.
     pub(super) fn send_first_again(&mut self) {
-        let Some((_, key, first)) = self.resend.pop_front() else { return };
+        let Some((_, key, first)) = self.resend.pop_front() else {
+            unreachable!("the caller has seen that a message is due");
+        };
         let count = self.resend.iter().take_while(|(_, of, _)| *of == key).count();
         let all = [first].into_iter().chain(self.resend.drain(..count).map(|(.., seq)| seq));
         // A run with messages under way stays in memory. If its steps broke, it sends them when it is loaded again.

@@ -32,6 +32,8 @@ pub(super) struct Quarantined {
     pub(super) current: bool,
     /// The workflow id of its parent.
     pub(super) parent: Option<Arc<str>>,
+    /// The refusal for its callers, if it is not damaged but a newer version has written it.
+    pub(super) newer: Option<Arc<str>>,
 }
 
 impl Quarantined {
@@ -40,6 +42,7 @@ impl Quarantined {
             key: loaded.key.clone(),
             current: loaded.row.current,
             parent: loaded.row.parent.as_ref().map(|(id, _)| Arc::clone(id)),
+            newer: None,
         }
     }
 }

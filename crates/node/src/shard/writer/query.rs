@@ -15,9 +15,7 @@ impl Shard {
     /// Routes a query, or keeps it for the next workflow task.
     pub(super) fn query(&mut self, run_id: Uuid, call: QueryCall) {
         let QueryCall { id, query, reject_condition, deadline, answer } = call;
-        let Some(cell) = self.cache.get_mut(run_id) else {
-            return;
-        };
+        let cell = self.cache.cell_mut(run_id);
         let waiting = cell.waiting.as_ref().and_then(|waiting| waiting.query.as_ref());
         // The poll of a stream's follower makes room for any other query. The follower asks again.
         let is_poll = |query: &WorkflowQuery| query.query_type == workflow_stream::POLL;

@@ -9,9 +9,7 @@ use crate::shard::commit::release::Release;
 impl Shard {
     /// Reads a state. The answer goes out once what was seen is durable.
     pub(super) fn read(&mut self, run_id: Uuid, mut read: Box<dyn StateRead>) {
-        let Some(cell) = self.cache.get_mut(run_id) else {
-            return;
-        };
+        let cell = self.cache.cell_mut(run_id);
         read.read(cell);
         let commit = cell.last_commit;
         self.hold(commit, Release::Answer(read, Ok(())));
@@ -19,9 +17,7 @@ impl Shard {
 
     /// Reads a state as soon as it meets a condition.
     pub(super) fn read_when(&mut self, run_id: Uuid, when: When, read: Box<dyn StateRead>) {
-        let Some(cell) = self.cache.get_mut(run_id) else {
-            return;
-        };
+        let cell = self.cache.cell_mut(run_id);
         if cell.satisfies(when) {
             self.read(run_id, read);
         } else {

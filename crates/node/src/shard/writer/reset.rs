@@ -6,6 +6,7 @@ use engine::values::rejection::Rejection;
 use uuid::Uuid;
 
 use super::Shard;
+use super::decide::Decided;
 use crate::shard::CallError;
 use crate::shard::cache::cell::CommitId;
 use crate::shard::inbox::call::{ResetCall, Target};
@@ -39,16 +40,14 @@ impl Shard {
         if !has_all || !self.cache.get(reset.base()).is_some_and(|base| reset.knows(&base.state)) {
             return (Ok(None), seen);
         }
-        let (time, decided) = self.decide(&target.namespace, |cache, now, env| {
-            let base = cache.get(reset.base()).map(|cell| &cell.state);
-            let current = current.and_then(|run_id| cache.get(run_id)).map(|cell| &cell.state);
-            base.map(|base| reset.carry_out(base, current, now, env)).transpose()
+        let decided = self.decide(&target.namespace, None, |cache, now, env| {
+            let base = &cache.cell(reset.base()).state;
+            reset.carry_out(base, current.map(|run_id| &cache.cell(run_id).state), now, env)
         });
-        let ResetOutcome { run_id, steps, new_run } = match decided {
-            Some(Ok(Some(outcome))) => outcome,
-            Some(Ok(None)) => return (Ok(None), seen),
-            Some(Err(rejection)) => return (Err(CallError::Rejected(rejection)), seen),
-            None => {
+        let (ResetOutcome { run_id, steps, new_run }, time) = match decided {
+            Decided::Done(outcome, time) => (outcome, time),
+            Decided::Refused(error) => return (Err(error), seen),
+            Decided::Panicked => {
                 let error = Rejection::Internal("a reset failed".to_owned());
                 return (Err(CallError::Rejected(error)), seen);
             }

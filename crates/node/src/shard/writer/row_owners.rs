@@ -21,7 +21,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::{Shard, left_memory};
+use super::Shard;
 use crate::shard::CallError;
 use crate::shard::cache::Tombstone;
 use crate::shard::cache::cell::RowCaller;
@@ -55,15 +55,11 @@ impl Shard {
 
     pub(super) fn submit(&mut self, run_id: Uuid, RowCall { request, answer, .. }: RowCall) {
         let now = self.now();
-        let submitted = self.cache.get_mut(run_id).and_then(|cell| {
-            // Workers could not extend their locks while the store was away.
-            cell.state.server_came_back(Downtime::restart(self.epoch.store_back));
-            cell.state.limit_takes(scaled(TAKEN_BYTES));
-            Some((cell.state.submit(request, now)?, cell))
-        });
-        let Some((ticket, cell)) = submitted else {
-            return self.answer(0, answer, Err(left_memory()));
-        };
+        let cell = self.cache.cell_mut(run_id);
+        // Workers could not extend their locks while the store was away.
+        cell.state.server_came_back(Downtime::restart(self.epoch.store_back));
+        cell.state.limit_takes(scaled(TAKEN_BYTES));
+        let ticket = cell.state.submit(request, now);
         let caller = RowCaller { answer, context: std::mem::take(&mut self.pipeline.context) };
         cell.row_work.get_or_insert_default().callers.insert(ticket, caller);
         self.list_if_busy(run_id);
@@ -113,10 +109,10 @@ impl Shard {
 
     /// Gives an owner a turn in the next rounds, if it has tasks or waits for rows.
     pub(super) fn list_if_busy(&mut self, run_id: Uuid) {
-        let Some(cell) = self.cache.get_mut(run_id) else { return };
-        let Some(owner) = cell.state.row_owner() else { return };
+        let cell = self.cache.cell_mut(run_id);
+        let has_tasks = cell.owner_mut().has_tasks();
         let work = cell.row_work.get_or_insert_default();
-        if !work.is_listed && (owner.has_tasks() || work.read.is_some()) {
+        if !work.is_listed && (has_tasks || work.read.is_some()) {
             work.is_listed = true;
             self.busy_owners.push_back(run_id);
         }
@@ -158,7 +154,8 @@ impl Shard {
     }
 
     fn advance_owner(&mut self, run_id: Uuid) {
-        let Some(cell) = self.cache.get_mut(run_id) else { return };
+        let cell = self.cache.cell_mut(run_id);
+        // The entry among the busy owners may be from before the owner was loaded again.
         let Some(work) = &cell.row_work else { return };
         let (clock, namespace) = (self.clock.read(), cell.key.namespace);
         let mut now = self.sequencer.next(clock);
@@ -242,17 +239,13 @@ impl Shard {
     }
 
     fn rows_read(&mut self, run_id: Uuid, found: Result<Vec<FoundRows>, StoreError>) {
-        match (found, self.cache.get_mut(run_id).and_then(|cell| cell.state.row_owner_mut())) {
-            (Ok(found), Some(owner)) => owner.rows_read(found),
-            (Ok(_), None) => {}
-            (Err(error), _) => {
+        match found {
+            Ok(found) => self.cache.cell_mut(run_id).owner_mut().rows_read(found),
+            Err(error) => {
                 tracing::warn!(%run_id, %error, "the rows of job queues or events cannot be read");
-                if let Some(mut cell) =
-                    self.cache.bury(run_id, Tombstone::Broken(self.last_commit(run_id)))
-                {
-                    cell.refuse_row_callers(&error.into());
-                    self.wake_later(cell.key);
-                }
+                let mut cell = self.cache.bury(run_id, Tombstone::Broken(self.last_commit(run_id)));
+                cell.refuse_row_callers(&error.into());
+                self.wake_later(cell.key);
             }
         }
     }
@@ -261,11 +254,10 @@ impl Shard {
     pub(super) fn drop_row_owners(&mut self, error: &CallError) {
         for run_id in [Kind::QueueSet, Kind::EventBus].map(|kind| self.cache.runs_of(kind)).concat()
         {
-            if let Some(mut cell) = self.cache.remove(run_id) {
-                cell.refuse_row_callers(error);
-                // It may have messages to send.
-                self.wake_later(cell.key);
-            }
+            let mut cell = self.cache.remove(run_id);
+            cell.refuse_row_callers(error);
+            // It may have messages to send.
+            self.wake_later(cell.key);
         }
         self.busy_owners.clear();
     }

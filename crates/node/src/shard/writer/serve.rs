@@ -86,7 +86,10 @@ impl Shard {
             Find::Missing(commit) => self.act_missing(&target, call, commit),
             Find::Refused(error) => self.refuse(&target, call, error),
             Find::Quarantined(run) => self.act_quarantined(&target, &run, call),
-            Find::Loading => drop(self.loads.park(target, call)),
+            Find::Loading => {
+                let is_parked = self.loads.park(target, call).is_none();
+                assert!(is_parked, "a call waits for a load that is not under way");
+            }
         }
         self.pipeline.context = outer;
         if let Some(step) = step {
@@ -173,6 +176,10 @@ impl Shard {
                 None => Find::Loading,
                 Some(result) => self.take_in(target, result),
             },
+            Err(FoldError::Damaged(damage)) if damage.is_of_newer_version() => {
+                let run = Quarantined { newer: Some(damage.to_string().into()), ..quarantined };
+                self.quarantine(target, run, &damage.to_string())
+            }
             Err(FoldError::Damaged(damage)) => {
                 self.quarantine(target, quarantined, &damage.to_string())
             }
@@ -181,12 +188,16 @@ impl Shard {
 
     /// Remembers a run that cannot be read, so that the shard does not load it again.
     fn quarantine(&mut self, target: &Target, run: Quarantined, cause: &str) -> Find {
+        let advice = match run.newer {
+            Some(_) => "it stays as it is",
+            None => "delete it, or restore a backup",
+        };
         tracing::error!(
             namespace = %target.namespace.name,
             workflow_id = %run.key.id,
             run_id = %run.key.run_id,
             cause,
-            "an execution cannot be used; delete it, or restore a backup"
+            "an execution cannot be used; {advice}"
         );
         if run.current {
             self.cache.set_current(&run.key);
@@ -264,15 +275,16 @@ impl Shard {
         }
     }
 
-    /// Carries a call out on a quarantined run, which can only be deleted.
+    /// Carries a call out on a quarantined run. A damaged one can only be deleted, and one of a newer version not even that.
     fn act_quarantined(&mut self, target: &Target, run: &Quarantined, call: Call) {
-        match call {
-            Call::Delete(answer) => {
+        match (call, &run.newer) {
+            (Call::WakeUp(_), _) => {}
+            (call, Some(why)) => self.refuse(target, call, CallError::Unavailable(why.to_string())),
+            (Call::Delete(answer), None) => {
                 let commit = self.delete_unread(run);
                 self.answer(commit, answer, Ok(()));
             }
-            Call::WakeUp(_) => {}
-            call => self.refuse(target, call, CallError::Rejected(Rejection::Quarantined)),
+            (call, None) => self.refuse(target, call, CallError::Rejected(Rejection::Quarantined)),
         }
     }
 
@@ -283,9 +295,8 @@ impl Shard {
         Counters::add(&self.counters.steps_broken, 1);
         let last_commit = self.last_commit(run_id);
         self.return_query(run_id, last_commit);
-        if let Some(cell) = self.cache.bury(run_id, Tombstone::Broken(last_commit)) {
-            self.hold(last_commit, Release::Wake(cell.key));
-        }
+        let cell = self.cache.bury(run_id, Tombstone::Broken(last_commit));
+        self.hold(last_commit, Release::Wake(cell.key));
     }
 
     /// Refuses a call. A message between executions is sent again later.
@@ -340,7 +351,9 @@ impl Shard {
             Call::Message(call) => self.message(&target, Some(run_id), *call),
             Call::MessageAnswered(seq, answer) => {
                 let input = Input::MessageAnswered(seq, answer);
-                self.step_alone(&target.namespace, run_id, input);
+                if !self.step_alone(&target.namespace, run_id, input) {
+                    self.message_failed(run_id, seq);
+                }
             }
             Call::MessageFailed(seq) => self.message_failed(run_id, seq),
             Call::WakeUp(_) if self.may_be_due_early(target.kind) => {
@@ -357,13 +370,10 @@ impl Shard {
 
     /// The run that gets a call instead of this one.
     fn forwarded(&self, run_id: Uuid, call: &Call) -> Option<Uuid> {
-        let state = || self.cache.get(run_id).map(|cell| &cell.state);
+        let state = || &self.cache.cell(run_id).state;
         match call {
-            Call::Message(call) => state()?.forwards(&call.message),
-            Call::Step(input, _) => {
-                let completion = input.nexus_completion()?;
-                state()?.forwards_result(completion)
-            }
+            Call::Message(call) => state().forwards(&call.message),
+            Call::Step(input, _) => state().forwards_result(input.nexus_completion()?),
             _ => None,
         }
     }

@@ -2,13 +2,14 @@
 
 use engine::events::event_bus;
 use engine::execution::{
-    Input, Message, MessageAnswer, Reply, RowAnswer, RowRequest, StartInput, StartOutcome,
+    Input, Message, MessageAnswer, NewRun, Reply, RowAnswer, RowRequest, StartInput, StartOutcome,
     StartReply, start, start_answer, start_message,
 };
 use engine::values::rejection::Rejection;
 use uuid::Uuid;
 
 use super::Shard;
+use super::decide::Decided;
 use crate::shard::CallError;
 use crate::shard::answer::AnswerTo;
 use crate::shard::cache::Current;
@@ -32,10 +33,9 @@ impl Shard {
             let run_id = reply.run_id();
             let update = reply.update().cloned().zip(update_id);
             let update = update.and_then(|(stage, id)| self.follow_update(run_id, id, stage));
-            let history = reply.workflow_task().and_then(|task| {
-                let cell = self.cache.get(run_id)?;
-                Some(TaskHistoryPlan::new(cell.history(), task))
-            });
+            let task = reply.workflow_task();
+            let history =
+                task.map(|task| TaskHistoryPlan::new(self.cache.cell(run_id).history(), task));
             StartAnswer { reply, history, update }
         });
         self.answer(commit, answer, outcome);
@@ -54,20 +54,22 @@ impl Shard {
             Some(run_id) => self.last_commit(run_id),
             None => self.deleted_with(target),
         };
-        let (time, decided) = self.decide(namespace, |cache, now, env| {
-            let mut cell = current.and_then(|run_id| cache.get_mut(run_id));
-            let first_event_id = cell.as_ref().map_or(0, |cell| cell.state.next_event_id());
-            let state = cell.as_mut().map(|cell| &mut cell.state);
-            let decided = start(state, input, now, env)?;
-            if let (Some(cell), Some(transition)) = (cell, &decided.current) {
-                cell.check_fold(transition.record.as_ref());
+        let first_event_id =
+            current.map_or(0, |run_id| self.cache.cell(run_id).state.next_event_id());
+        let decided = self.decide(namespace, current, |cache, now, env| {
+            let mut cell = current.map(|run_id| cache.cell_mut(run_id));
+            let outcome = start(cell.as_mut().map(|cell| &mut cell.state), input, now, env)?;
+            if let Some(cell) = cell {
+                cell.check_start(first_event_id, &outcome);
             }
-            Ok((first_event_id, decided))
+            let new_run_id = outcome.new_run.as_ref().map(NewRun::run_id);
+            assert!(new_run_id.is_none_or(|id| !cache.contains(id)), "a run id is used twice");
+            Ok(outcome)
         });
-        let (first_event_id, outcome) = match decided {
-            Some(Ok(outcome)) => outcome,
-            Some(Err(rejection)) => return (Err(CallError::Rejected(rejection)), seen),
-            None => {
+        let (outcome, time) = match decided {
+            Decided::Done(outcome, time) => (outcome, time),
+            Decided::Refused(error) => return (Err(error), seen),
+            Decided::Panicked => {
                 let error = match current {
                     Some(run_id) => self.step_broke(run_id),
                     None => CallError::Rejected(Rejection::Internal("a start failed".to_owned())),

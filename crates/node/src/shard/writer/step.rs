@@ -1,25 +1,25 @@
 //! One step of one execution: the engine decides, and the shard writes that and holds back the effects.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use chunks::Copies;
+use engine::Namespace;
 use engine::execution::{
     Effect, Execution, Input, NewRun, Record, Reply, Transition, WorkflowTask,
 };
-use engine::values::ids::{EventId, Now};
+use engine::values::ids::EventId;
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
-use engine::{Env, Namespace};
 use proto::temporal::api::query::v1::WorkflowQuery;
 use store::{ExecutionKey, NewRecord, Write};
 use uuid::Uuid;
 
-use super::{Shard, left_memory};
+use super::Shard;
+use super::decide::Decided;
 use crate::shard::CallError;
 use crate::shard::answer::{AnswerTo, QueryAnswer};
+use crate::shard::cache::Tombstone;
 use crate::shard::cache::cell::{Cell, CommitId, key_of};
-use crate::shard::cache::{Cache, Tombstone};
 use crate::shard::commit::release::Release;
 use crate::shard::commit::{audit, short_journal};
 use crate::shard::history::encoded;
@@ -39,48 +39,33 @@ impl Shard {
         answer: AnswerTo<StepAnswer>,
     ) {
         let (outcome, commit) = self.handle(namespace, run_id, input);
-        let outcome = outcome.and_then(|reply| self.complete_reply(run_id, commit, reply));
+        let outcome = outcome.map(|reply| self.complete_reply(run_id, commit, reply));
         self.after_step(run_id, commit);
         self.answer(commit, answer, outcome);
     }
 
     /// Puts the whole state of a run in place of its stub, unless the journal has grown since it was read.
     pub(super) fn replace_stub(&mut self, run_id: Uuid, whole: Execution) {
-        if let Some(cell) = self.cache.get_mut(run_id)
-            && cell.state.is_stub()
+        let cell = self.cache.cell_mut(run_id);
+        if cell.state.is_stub()
             && (cell.key.run_id, cell.state.seq()) == (whole.run_id(), whole.seq())
         {
             cell.state = whole;
         }
     }
 
-    /// An input that has no caller.
-    pub(super) fn step_alone(&mut self, namespace: &Arc<Namespace>, run_id: Uuid, input: Input) {
-        let (outcome, commit) = self.handle(namespace, run_id, input);
-        if let Err(error) = outcome {
-            tracing::debug!(%run_id, %error, "an input of the shard's own was rejected");
-        }
-        self.after_step(run_id, commit);
-    }
-
-    /// Runs a decision of the engine. Returns its time, and the outcome unless the engine panicked.
-    pub(super) fn decide<T>(
+    /// An input that has no caller. Returns false if it must come again later.
+    pub(super) fn step_alone(
         &mut self,
-        namespace: &Namespace,
-        decide: impl FnOnce(&mut Cache, &mut Now, Env<'_>) -> Result<T, Rejection>,
-    ) -> (Timestamp, Option<Result<T, Rejection>>) {
-        let mut now = self.sequencer.next(self.clock.read());
-        let time = now.time;
-        let env = Env {
-            namespace,
-            limits: &self.limits,
-            routing: &self.outside.routes.of(namespace.id),
-            memory_is_full: self.cache.is_full_for(namespace.id),
-        };
-        let cache = &mut self.cache;
-        let decided = catch_unwind(AssertUnwindSafe(|| decide(cache, &mut now, env)));
-        self.sequencer.used(&now);
-        (time, decided.ok())
+        namespace: &Arc<Namespace>,
+        run_id: Uuid,
+        input: Input,
+    ) -> bool {
+        let (outcome, commit) = self.handle(namespace, run_id, input);
+        self.after_step(run_id, commit);
+        let Err(error) = outcome else { return true };
+        tracing::debug!(%run_id, %error, "an input of the shard's own was refused");
+        !matches!(error, CallError::Unavailable(_))
     }
 
     /// Lets the engine decide what an input does to a run, and writes that. Returns the reply, and the commit that the
@@ -92,18 +77,18 @@ impl Shard {
         input: Input,
     ) -> (Result<Reply, CallError>, CommitId) {
         let lost_at = self.lost_commits.at();
-        let (time, decided) = self.decide(namespace, |cache, now, env| {
+        let first_event_id = self.cache.cell(run_id).state.next_event_id();
+        let decided = self.decide(namespace, Some(run_id), |cache, now, env| {
             #[cfg(test)]
             panic_if_asked(&input);
-            let Some(cell) = cache.get_mut(run_id) else { return Ok(None) };
-            let first_event_id = cell.state.next_event_id();
+            let cell = cache.cell_mut(run_id);
             cell.state.note_lost_commits(lost_at);
             let transition = cell.state.handle(input, now, env)?;
-            cell.check_fold(transition.record.as_ref());
-            Ok(Some((first_event_id, transition)))
+            cell.check_step(first_event_id, &transition);
+            Ok(transition)
         });
         match decided {
-            Some(Ok(Some((first_event_id, transition)))) => {
+            Decided::Done(transition, time) => {
                 if transition.record.is_some() {
                     self.quarantine.step_succeeded(run_id);
                 }
@@ -111,10 +96,9 @@ impl Shard {
                     self.settle(namespace, run_id, first_event_id, transition, time);
                 (reply.map_err(CallError::Rejected), commit)
             }
-            Some(Ok(None)) => (Err(left_memory()), 0),
-            // A rejection is a read: it may rest on what is not durable yet.
-            Some(Err(rejection)) => (Err(CallError::Rejected(rejection)), self.last_commit(run_id)),
-            None => (Err(self.step_broke(run_id)), 0),
+            // A refusal is a read: it may rest on what is not durable yet.
+            Decided::Refused(error) => (Err(error), self.last_commit(run_id)),
+            Decided::Panicked => (Err(self.step_broke(run_id)), 0),
         }
     }
 
@@ -136,9 +120,7 @@ impl Shard {
         now: Timestamp,
     ) -> (Result<Reply, Rejection>, CommitId) {
         let Transition { record, reply, mut effects, row_changed, successor, updates } = transition;
-        let Some(cell) = self.cache.get_mut(run_id) else {
-            return (reply, 0);
-        };
+        let cell = self.cache.cell_mut(run_id);
         let was_durable = cell.last_commit <= self.pipeline.durable();
         let closes = record.is_some() && cell.was_open && !cell.state.is_open();
         if reply.is_err() {
@@ -227,6 +209,11 @@ impl Shard {
         let key = key_of(slot, &state);
         let mut cell = Box::new(Cell::new(state, key));
         cell.current = true;
+        assert_eq!(
+            cell.state.seq(),
+            copied.len() as u64 + 1,
+            "the records of the new run {run_id}"
+        );
         let first_event_id = self.write_copied(&mut cell, namespace, copied, copies);
         let record = cell.append_step(first_event_id, &record, &self.formats);
         let write = write_of(&mut cell, namespace, record, true, false, now);
@@ -281,6 +268,7 @@ impl Shard {
 
     /// Ends every step: answers callers whose wait is over, sets deadlines, and deletes a run that is marked for deletion.
     pub(super) fn after_step(&mut self, run_id: Uuid, commit: CommitId) {
+        // A run whose step has panicked has left memory.
         let Some(cell) = self.cache.get_mut(run_id) else {
             return;
         };
@@ -306,13 +294,8 @@ impl Shard {
     }
 
     /// Adds to a reply what goes out with a workflow task, and answers the query that waited for one.
-    fn complete_reply(
-        &mut self,
-        run_id: Uuid,
-        commit: CommitId,
-        mut reply: Reply,
-    ) -> Result<StepAnswer, CallError> {
-        let cell = self.cache.get_mut(run_id).ok_or_else(left_memory)?;
+    fn complete_reply(&mut self, run_id: Uuid, commit: CommitId, mut reply: Reply) -> StepAnswer {
+        let cell = self.cache.cell_mut(run_id);
         let answered = cell.waiting.as_mut().and_then(|waiting| {
             let result = reply.take_query_result(&waiting.query.as_ref()?.id)?;
             Some((waiting.query.take()?.answer, result))
@@ -323,7 +306,7 @@ impl Shard {
         if let Some((caller, result)) = answered {
             self.answer(commit, caller, Ok(QueryAnswer::Answered(result)));
         }
-        Ok(StepAnswer { key, reply, history, queries })
+        StepAnswer { key, reply, history, queries }
     }
 
     /// The commit that must be durable before a caller may learn this run's state, or that the run is deleted.

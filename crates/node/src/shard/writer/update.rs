@@ -9,7 +9,7 @@ use engine::workflows::workflow;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
-use super::{Shard, left_memory};
+use super::Shard;
 use crate::shard::CallError;
 use crate::shard::answer::internal;
 use crate::shard::cache::cell::UpdateWaiter;
@@ -34,19 +34,18 @@ impl Shard {
                 (id, stage)
             }
             UpdateWhat::Find { id, in_chain } => {
-                let cell = self.cache.get(run_id).ok_or_else(left_memory);
-                let stage = cell.and_then(|cell| {
-                    cell.state.update_stage(&id, in_chain).map_err(CallError::Rejected)
-                });
+                let stage = self.cache.cell(run_id).state.update_stage(&id, in_chain);
+                let stage = stage.map_err(CallError::Rejected);
                 (id, stage)
             }
         };
+        let deleted = || CallError::Unavailable("the workflow is being deleted".to_owned());
         let followed = stage
-            .and_then(|stage| self.follow_update(run_id, update_id, stage).ok_or_else(left_memory));
+            .and_then(|stage| self.follow_update(run_id, update_id, stage).ok_or_else(deleted));
         self.answer(self.last_commit(run_id), answer, followed);
     }
 
-    /// The answer to the caller of an update at this stage.
+    /// The answer to the caller of an update at this stage. `None` if the end of the step has deleted the run.
     pub(super) fn follow_update(
         &mut self,
         run_id: Uuid,
@@ -74,7 +73,7 @@ impl Shard {
     /// Tells the callers of updates which stages a step has brought.
     pub(super) fn tell_updates(&mut self, run_id: Uuid, news: Vec<UpdateNews>) {
         for UpdateNews { update_id, stage } in news {
-            let Some(cell) = self.cache.get_mut(run_id) else { return };
+            let cell = self.cache.cell_mut(run_id);
             let commit = cell.last_commit;
             let Some(waiting) = &mut cell.waiting else { return };
             let of_it = waiting.updates.iter().filter(|waiter| waiter.update_id == update_id);

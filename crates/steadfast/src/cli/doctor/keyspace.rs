@@ -9,6 +9,7 @@ use tokio::time::timeout;
 
 use super::Finding;
 use crate::config::Dev;
+use crate::newer_data;
 use crate::storage::compare_with_cassandra_clock;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -50,6 +51,7 @@ async fn examine(dev: &Dev, address: &CassandraAddress) -> Result<Vec<Finding>, 
     found.extend(
         hosts.iter().filter_map(problems::of_host).map(|it| Finding::urgent(it.summary, it.advice)),
     );
+    found.extend(newer_data::check_keyspace(&keyspace).await.err().map(Finding::of_newer_data));
     found.extend(setup.advice.iter().map(|(text, remedy)| Finding::note(text, *remedy)));
     for contact in address.contact_points() {
         if !matches!(timeout(CONNECT_TIMEOUT, TcpStream::connect(&contact)).await, Ok(Ok(_))) {

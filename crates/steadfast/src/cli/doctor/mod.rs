@@ -12,12 +12,14 @@ mod rules;
 
 use std::fmt::Write;
 
+use node::levels::NewerData;
 use ui::Runbook;
 
 use super::json::{document, given, object};
 use super::page::{Style, printable};
 use super::runbook;
 use crate::config::Doctor;
+use crate::newer_data;
 
 /// What a rule says about the facts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,6 +52,11 @@ impl Finding {
         Self { weight: Weight::Urgent, text: text.into(), todo: todo.into(), runbook: None }
     }
 
+    fn of_newer_data(newer: NewerData) -> Self {
+        Self::urgent(format!("{newer}."), "No server of this version starts on this store.")
+            .see(Runbook::Upgrade)
+    }
+
     fn see(self, runbook: Runbook) -> Self {
         Self { runbook: Some(runbook), ..self }
     }
@@ -62,7 +69,16 @@ impl Finding {
 /// Examines what a server with these settings would use.
 pub(super) async fn examine(flags: &Doctor) -> Vec<Finding> {
     let facts = facts::gather(flags).await;
-    [rules::findings(&facts), cold::findings(&flags.dev, &facts).await].concat()
+    let newer = Vec::from_iter(check_levels(flags).await.err().map(Finding::of_newer_data));
+    [newer, rules::findings(&facts), cold::findings(&flags.dev, &facts).await].concat()
+}
+
+/// `keyspace` does this for Cassandra.
+async fn check_levels(Doctor { dev, .. }: &Doctor) -> Result<(), NewerData> {
+    match dev.store.postgres_again() {
+        Some(address) => newer_data::check_postgres(&address).await,
+        None => dev.database().map_or(Ok(()), newer_data::check_file),
+    }
 }
 
 pub(super) fn json(findings: &[Finding]) -> String {

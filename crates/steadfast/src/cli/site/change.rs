@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use base::digest::Digest;
 use clock::wall_time;
-use node::peers::{Contact, SITES_LEVEL};
+use engine::values::level;
+use node::peers::Contact;
 use store::site::{Database, Phase, Site, SiteName};
 use store::survey::Survey;
 use store::{AuditEntry, Member, SiteReader, Sites};
@@ -67,7 +68,7 @@ pub(super) async fn init(asked: &Named) -> Result<()> {
     let name = asked.own_name()?;
     let Target { mut sites, before, own, .. } = Target::open(&asked.change).await?;
     refuse(checks::commits(&own))?;
-    let are_upgraded = |members: &[Member]| match running(members, |it| it.is_below(SITES_LEVEL)) {
+    let are_upgraded = |members: &[Member]| match running(members, |it| it.is_below(level::SITES)) {
         Some(old) => Err(format!("upgrade all nodes first; these do not know of sites: {old}")),
         None => Ok(()),
     };

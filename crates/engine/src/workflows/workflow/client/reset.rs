@@ -357,7 +357,7 @@ fn copy(records: &[Record], up_to: EventId, created: Created) -> Result<Copy, Re
             // Only the one who stores the copy knows what that saves.
             Box::new(Stored { left_out, saved: Vec::new() })
         });
-        copied.push(Record { history, changes: Vec::new(), time: record.time, stored });
+        copied.push(Record { stored, ..Record::new(history, Vec::new(), record.time) });
     }
     if !at_boundary {
         return Err(Rejection::invalid(format!(
@@ -365,7 +365,9 @@ fn copy(records: &[Record], up_to: EventId, created: Created) -> Result<Copy, Re
         )));
     }
     if let Some(first) = copied.first_mut() {
-        first.changes.push(Change { position: 0, kind: Some(ChangeKind::Created(created)) });
+        let changes = vec![Change { position: 0, kind: Some(ChangeKind::Created(created)) }];
+        let stored = first.stored.take();
+        *first = Record { stored, ..Record::new(first.history.clone(), changes, first.time) };
     }
     Ok(Copy { copied, tail, task_started })
 }

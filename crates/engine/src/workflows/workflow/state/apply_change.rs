@@ -15,6 +15,7 @@ use super::update::failed;
 use super::versioning::Transition;
 use super::workflow_task::{PendingWorkflowTask, Sticky};
 use super::{BufferedEvent, FirstTask, State};
+use crate::machine::known;
 use crate::routing::deployment::Version;
 use crate::routing::matching::WorkerId;
 use crate::values::time::Timestamp;
@@ -22,7 +23,7 @@ use crate::workflows::workflow::record::{Change, ChangeKind};
 
 impl State {
     pub(crate) fn apply_change(&mut self, change: &Change, at: Timestamp) {
-        let Some(kind) = &change.kind else { return };
+        let kind = known(change.kind.as_ref());
         match kind {
             // Folded by `create`.
             ChangeKind::Created(_) => {}

@@ -14,6 +14,7 @@ pub mod journal;
 pub(crate) mod marks;
 pub mod nexus_operation;
 pub mod outbox;
+mod preconditions;
 mod problem;
 pub mod sizes;
 pub mod sound_caches;

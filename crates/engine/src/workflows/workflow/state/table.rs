@@ -164,7 +164,8 @@ impl<K: Ord + Clone, V: Clone + Entry> Table<K, V> {
             if let Some(at) = old.due()
                 && Some(at) != new_due
             {
-                self.due.remove(&(at, key.clone()));
+                let was_due = self.due.remove(&(at, key.clone()));
+                assert!(was_due, "an entry is missing in the index of due times");
             }
         }
         old
@@ -182,10 +183,9 @@ impl<K: Ord + Clone, V: Clone + Entry> Table<K, V> {
 
     /// Undoes everything since the mark, last first.
     pub(crate) fn undo_to(&mut self, mark: usize) {
-        while self.undo.len() > mark {
-            if let Some((key, old)) = self.undo.pop() {
-                self.put(&key, old);
-            }
+        assert!(mark <= self.undo.len(), "a step is undone after it was kept");
+        for (key, old) in self.undo.split_off(mark).into_iter().rev() {
+            self.put(&key, old);
         }
     }
 }

@@ -18,7 +18,7 @@ use super::state::{Core, State, Volatile};
 use super::transition::NewRun;
 use super::{priority, withdraw};
 use crate::Env;
-use crate::machine::{ActivityTaskOffer, Effect, Priority, Reply, UpdateNews};
+use crate::machine::{ActivityTaskOffer, Effect, Priority, Reply, UpdateNews, name_of};
 use crate::values::ids::{EventId, Now};
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
@@ -140,6 +140,13 @@ impl<'a> Step<'a> {
 
     /// Records a complete event under the next id.
     pub(crate) fn write_event(&mut self, mut event: HistoryEvent) -> EventId {
+        if let Some(attributes) = &event.attributes {
+            assert!(
+                self.state.admits_event(attributes),
+                "the run cannot take {}",
+                name_of(attributes)
+            );
+        }
         event.event_id = self.state.core.next_event_id;
         event.task_id = self.now.next_task_id();
         self.append(&event);
@@ -208,6 +215,7 @@ impl<'a> Step<'a> {
 
     /// Records a change that leaves no event.
     pub(crate) fn change(&mut self, kind: ChangeKind) {
+        assert!(self.state.admits_change(&kind), "the run cannot take {}", name_of(&kind));
         self.effects.extend(withdraw::by_change(&kind));
         let change = Change { position: self.event_count, kind: Some(kind) };
         let time = self.time();

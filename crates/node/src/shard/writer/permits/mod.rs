@@ -9,7 +9,7 @@ use engine::values::time::Timestamp;
 use uuid::Uuid;
 
 use super::Shard;
-use crate::shard::commit::release::{Release, reply};
+use crate::shard::commit::release::Release;
 use crate::shard::inbox::call::ReplyTo;
 
 impl Shard {
@@ -22,7 +22,7 @@ impl Shard {
         has_arrived: bool,
         now: Timestamp,
     ) {
-        let Some(cell) = self.cache.get(run_id) else { return };
+        let cell = self.cache.cell(run_id);
         let requests = self.permits.follow(cell, &self.outside.catalogs, effects, has_arrived, now);
         let (namespace, commit) = (cell.key.namespace, cell.last_commit);
         for request in requests {
@@ -31,9 +31,7 @@ impl Shard {
     }
 
     pub(super) fn permit_granted(&mut self, run_id: Uuid, grant: &PermitGrant, reply_to: ReplyTo) {
-        let Some(cell) = self.cache.get(run_id) else {
-            return reply(reply_to, None, &self.outside);
-        };
+        let cell = self.cache.cell(run_id);
         let granted = self.permits.granted(cell, grant);
         let (key, commit) = (cell.key.clone(), cell.last_commit);
         let mut answer = MessageAnswer::Taken(());

@@ -1,0 +1,126 @@
+//! Which requests need a level of all nodes (docs/internals/stored-formats.md#levels).
+//!
+//! The shard checks the changes of journals by itself. This table has what no schema of a journal shows: an RPC or a field that
+//! an older owner of the shard would not know, a value that it would misread, and the rows of job queues.
+
+use std::any::Any;
+
+use engine::jobs;
+use engine::jobs::api::{Batch, Operation, operation};
+use engine::values::{cron, level};
+use engine::workflows::schedule;
+use node::levels::Levels;
+use proto::steadfast::api::v1 as own;
+use proto::temporal::api::command::v1::Command;
+use proto::temporal::api::command::v1::command::Attributes;
+use proto::temporal::api::schedule::v1::Schedule;
+use rpc::error::WireError;
+
+use crate::api;
+use crate::rule::{Access, Rule};
+
+/// A level, and the words for what needs it.
+type Capability = (u32, &'static str);
+
+const STREAMS: Capability = (level::STREAMS, "streams");
+const PAUSED_FUNCTIONS: Capability = (level::BULK, "paused functions");
+
+/// Refuses a request while a node lacks the level that it needs.
+pub(crate) fn admit(levels: &Levels, rule: Rule, request: &dyn Any) -> Result<(), WireError> {
+    let Some((level, capability)) = needed(request) else { return Ok(()) };
+    match rule.access {
+        Access::Read | Access::ReadOrWork => Ok(levels.check(level, capability)?),
+        _ => Ok(levels.require(level, capability)?),
+    }
+}
+
+#[rustfmt::skip]
+fn needed(request: &dyn Any) -> Option<Capability> {
+    let row = Row(request);
+    row.with(|it: &api::StartWorkflowExecutionRequest| of_cron(&it.cron_schedule))
+        .or_else(|| row.with(|it: &api::SignalWithStartWorkflowExecutionRequest| of_cron(&it.cron_schedule)))
+        .or_else(|| row.with(|it: &api::RespondWorkflowTaskCompletedRequest| it.commands.iter().find_map(of_command)))
+        .or_else(|| row.with(|it: &api::CreateScheduleRequest| of_schedule(it.schedule.as_ref()?)))
+        .or_else(|| row.with(|it: &api::UpdateScheduleRequest| of_schedule(it.schedule.as_ref()?)))
+        .or_else(|| row.with(|it: &own::ChangeJobsRequest| of_jobs(it.batch.as_ref()?)))
+        .or_else(|| row.with(|it: &own::ProcessJobsRequest| of_jobs(it.batch.as_ref()?)))
+        .or_else(|| row.with(|it: &own::PollJobsRequest| of_jobs(it.batch.as_ref()?)))
+        .or_else(|| row.with(|it: &own::RerunFunctionRequest| of_rerun(&it.from_step)))
+        .or_else(|| row.always::<own::StartEndpointRunRequest>((level::ENDPOINTS, "durable endpoints")))
+        .or_else(|| row.always::<own::AnnotateFunctionRunRequest>((level::ENDPOINTS, "metadata of runs")))
+        .or_else(|| row.always::<own::StartBulkActionRequest>((level::BULK, "bulk actions")))
+        .or_else(|| row.always::<own::PauseFunctionRequest>(PAUSED_FUNCTIONS))
+        .or_else(|| row.always::<own::ResumeFunctionRequest>(PAUSED_FUNCTIONS))
+        .or_else(|| row.always::<own::AppendStreamRequest>(STREAMS))
+        .or_else(|| row.always::<own::ReadStreamRequest>(STREAMS))
+        .or_else(|| row.always::<own::DescribeStreamRequest>(STREAMS))
+        .or_else(|| row.always::<own::ListStreamsRequest>(STREAMS))
+        .or_else(|| row.always::<own::DeleteStreamRequest>(STREAMS))
+        .or_else(|| row.always::<own::ChangeRecurringWorkRequest>((level::RECURRING, "changes of recurring work")))
+}
+
+/// Applies a row of the table to a request, if that has the row's type.
+struct Row<'a>(&'a dyn Any);
+
+impl Row<'_> {
+    fn with<R: Any>(&self, needs: impl FnOnce(&R) -> Option<Capability>) -> Option<Capability> {
+        self.0.downcast_ref().and_then(needs)
+    }
+
+    fn always<R: Any>(&self, capability: Capability) -> Option<Capability> {
+        self.0.is::<R>().then_some(capability)
+    }
+}
+
+/// A node that cannot read a cron schedule would end its chain.
+fn of_cron(cron_schedule: &str) -> Option<Capability> {
+    let is_extended = || cron::Cron::parse(cron_schedule).is_ok_and(|cron| cron.needs_new_nodes());
+    (!cron_schedule.is_empty() && is_extended())
+        .then_some((level::RECURRING, "extended cron expressions"))
+}
+
+fn of_command(command: &Command) -> Option<Capability> {
+    match command.attributes.as_ref()? {
+        Attributes::StartChildWorkflowExecutionCommandAttributes(a) => of_cron(&a.cron_schedule),
+        Attributes::ContinueAsNewWorkflowExecutionCommandAttributes(a) => of_cron(&a.cron_schedule),
+        _ => None,
+    }
+}
+
+fn of_schedule(schedule: &Schedule) -> Option<Capability> {
+    let mut spec = schedule.spec.clone()?;
+    // The handler refuses a spec that is not valid.
+    schedule::spec::canonicalize(&mut spec).ok()?;
+    let capability = (level::RECURRING, "options in the spec of a schedule");
+    due_times::options::needs_new_nodes(&spec).then_some(capability)
+}
+
+fn of_rerun(from_step: &str) -> Option<Capability> {
+    (!from_step.is_empty()).then_some((level::BULK, "runs that begin at a step"))
+}
+
+fn of_jobs(batch: &Batch) -> Option<Capability> {
+    // An older node would ignore the guard.
+    let guard = batch.guard.as_ref().map(|_| (level::BULK, "guards of job operations"));
+    batch.operations.iter().filter_map(of_job_operation).chain(guard).max()
+}
+
+fn of_job_operation(asked: &Operation) -> Option<Capability> {
+    const RECURRING: Capability =
+        (level::RECURRING, "support for this operation, option or pattern");
+    // An older node would let a parent run that is held, and would run a copied job again.
+    const FLOWS: Capability = (level::ENDPOINTS, "flows in parts and copied jobs");
+    if jobs::needs_any_ids(asked) {
+        return Some((level::ANY_IDS, "support for numeric or long job ids"));
+    }
+    match asked.kind.as_ref()? {
+        operation::Kind::ChangeScheduler(_) | operation::Kind::Terminate(_) => Some(RECURRING),
+        operation::Kind::UpsertScheduler(it) => jobs::needs_new_nodes(it).then_some(RECURRING),
+        operation::Kind::StageFlow(_) => Some(FLOWS),
+        operation::Kind::Add(job) => job.history.as_ref().map(|_| FLOWS),
+        operation::Kind::AddMany(many) => {
+            many.jobs.iter().any(|job| job.history.is_some()).then_some(FLOWS)
+        }
+        _ => None,
+    }
+}

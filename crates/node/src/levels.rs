@@ -1,0 +1,146 @@
+//! Keeps a server from meeting data that it does not fully understand (docs/internals/stored-formats.md#levels).
+//!
+//! A node writes data of a level only while all members of its cluster have that level, and only after a note in the store. A
+//! server reads these notes before it starts, and before it opens a shard that another node had.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use arc_swap::ArcSwapOption;
+use bytes::Bytes;
+use engine::values::level;
+use peers::{Contact, Peers};
+use rpc::error::CallError;
+use store::{Store, StoreError};
+
+/// The key of a note is this prefix and a level. Its value is the version that has written it. Each level has a key of its own,
+/// so that no node can lower what another one has noted.
+pub const NOTES: &str = "level/";
+
+/// A store that this version must not use.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "Steadfast {version} has written data of level {level}, but this is Steadfast {}, which knows only up to level {}; run {version} or a newer version, or restore a backup from before the upgrade",
+    level::VERSION,
+    level::OWN
+)]
+pub struct NewerData {
+    level: u32,
+    version: String,
+}
+
+/// # Errors
+/// One of these notes of a store names a higher level than this version has. The error has the highest one.
+pub fn check_notes<'a>(
+    notes: impl IntoIterator<Item = (&'a String, &'a Bytes)>,
+) -> Result<(), NewerData> {
+    let level_of = |key: &str| key.strip_prefix(NOTES)?.parse::<u32>().ok();
+    let noted = notes.into_iter().filter_map(|(key, version)| Some((level_of(key)?, version)));
+    match noted.max().filter(|(level, _)| *level > level::OWN) {
+        Some((level, version)) => {
+            Err(NewerData { level, version: String::from_utf8_lossy(version).into_owned() })
+        }
+        None => Ok(()),
+    }
+}
+
+/// As [`check_notes`], for all notes of a store.
+///
+/// # Errors
+/// The store cannot be read.
+pub async fn check_store(store: &dyn Store) -> Result<Result<(), NewerData>, StoreError> {
+    let notes = store.meta_scan(NOTES).await?;
+    Ok(check_notes(notes.iter().map(|(key, value)| (key, value))))
+}
+
+/// A member of the cluster that has a lower level than this node.
+#[derive(Debug)]
+pub(crate) struct OlderNode {
+    pub(crate) name: String,
+    pub(crate) level: u32,
+}
+
+impl OlderNode {
+    /// `capability` names what needs the level.
+    pub(crate) fn check(&self, level: u32, capability: &str) -> Result<(), CallError> {
+        if self.level >= level {
+            return Ok(());
+        }
+        let refusal = format!("the node {} has no {capability} yet; finish the upgrade", self.name);
+        Err(CallError::Unavailable(refusal))
+    }
+}
+
+/// Which levels this node may write. Cheap to clone.
+#[derive(Clone)]
+pub struct Levels(Arc<Shared>);
+
+struct Shared {
+    store: Arc<dyn Store>,
+    peers: Option<Arc<Peers>>,
+    oldest: ArcSwapOption<OlderNode>,
+    /// The highest level whose note this node has seen become durable.
+    noted: AtomicU32,
+}
+
+impl Levels {
+    pub(crate) fn new(store: Arc<dyn Store>, peers: Option<Arc<Peers>>) -> Self {
+        let shared = Shared { store, peers, oldest: ArcSwapOption::empty(), noted: 0.into() };
+        let levels = Self(Arc::new(shared));
+        levels.follow_members();
+        levels
+    }
+
+    /// Finds the oldest member in the present view of the cluster.
+    pub(crate) fn follow_members(&self) {
+        let Some(view) = self.0.peers.as_deref().map(Peers::view) else { return };
+        let older = view.members.iter().filter_map(|member| {
+            let contact = Contact::of(member);
+            let node = || OlderNode { name: member.name.to_string(), level: contact.level };
+            contact.is_below(level::OWN).then(node)
+        });
+        self.set_oldest(older.min_by_key(|node| node.level));
+    }
+
+    pub(crate) fn set_oldest(&self, node: Option<OlderNode>) {
+        self.0.oldest.store(node.map(Arc::new));
+    }
+
+    /// The oldest member, if it lacks this level.
+    pub(crate) fn node_below(&self, level: u32) -> Option<Arc<OlderNode>> {
+        self.0.oldest.load().as_ref().filter(|node| node.level < level).cloned()
+    }
+
+    /// Checks that all members have a level.
+    ///
+    /// # Errors
+    /// UNAVAILABLE with the node that lacks the `capability`.
+    pub fn check(&self, level: u32, capability: &str) -> Result<(), CallError> {
+        self.node_below(level).map_or(Ok(()), |node| node.check(level, capability))
+    }
+
+    /// As [`Self::check`], for a caller that writes data of this level next.
+    ///
+    /// # Errors
+    /// As [`Self::check`].
+    pub fn require(&self, level: u32, capability: &str) -> Result<(), CallError> {
+        self.check(level, capability)?;
+        self.note(level);
+        Ok(())
+    }
+
+    /// Queues the note of a level, unless the store has it. The store makes a note durable before any commit that it gets later.
+    pub(crate) fn note(&self, level: u32) {
+        if level <= self.0.noted.load(Ordering::Relaxed) {
+            return;
+        }
+        let note = (format!("{NOTES}{level}"), Some(level::VERSION.into()));
+        let written = self.0.store.meta_put(vec![note]);
+        let shared = Arc::clone(&self.0);
+        tokio::spawn(async move {
+            if written.await.is_ok() {
+                shared.noted.fetch_max(level, Ordering::Relaxed);
+            }
+        });
+    }
+}

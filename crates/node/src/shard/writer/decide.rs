@@ -1,0 +1,75 @@
+//! Runs a decision of the engine. Each record of a journal comes from here, so this is where its level is enforced.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use engine::execution::{Leveled, RECORD_LEVEL_MAX};
+use engine::values::ids::Now;
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
+use engine::{Env, Namespace};
+use uuid::Uuid;
+
+use super::Shard;
+use crate::shard::CallError;
+use crate::shard::cache::Cache;
+
+pub(super) enum Decided<T> {
+    /// With the time of the decision.
+    Done(T, Timestamp),
+    /// Nothing has changed.
+    Refused(CallError),
+    /// The state of the run may be wrong now.
+    Panicked,
+}
+
+impl Shard {
+    /// `decide` may change the state of the run `changed`, and no other one.
+    pub(super) fn decide<T: Leveled>(
+        &mut self,
+        namespace: &Namespace,
+        changed: Option<Uuid>,
+        decide: impl FnOnce(&mut Cache, &mut Now, Env<'_>) -> Result<T, Rejection>,
+    ) -> Decided<T> {
+        // The level shows only after the step, which most machines cannot undo. So the shard keeps a copy of the state, but
+        // only during an upgrade. The steps of row owners write no record.
+        let older = self.levels.node_below(RECORD_LEVEL_MAX);
+        let state = older.as_ref().and(changed).map(|run_id| &self.cache.cell(run_id).state);
+        let before = state.filter(|state| state.row_owner().is_none()).cloned();
+
+        let decided = self.run_engine(namespace, decide);
+        let Decided::Done(outcome, _) = &decided else { return decided };
+        let level = outcome.level();
+        if let Some(Err(refusal)) = older.map(|node| node.check(level, "support for this change")) {
+            if let Some(before) = before {
+                let run_id = before.run_id();
+                self.cache.cell_mut(run_id).state = before;
+            }
+            return Decided::Refused(refusal);
+        }
+        self.levels.note(level);
+        decided
+    }
+
+    fn run_engine<T>(
+        &mut self,
+        namespace: &Namespace,
+        decide: impl FnOnce(&mut Cache, &mut Now, Env<'_>) -> Result<T, Rejection>,
+    ) -> Decided<T> {
+        let mut now = self.sequencer.next(self.clock.read());
+        let time = now.time;
+        let env = Env {
+            namespace,
+            limits: &self.limits,
+            routing: &self.outside.routes.of(namespace.id),
+            memory_is_full: self.cache.is_full_for(namespace.id),
+        };
+        let cache = &mut self.cache;
+        let decided = catch_unwind(AssertUnwindSafe(|| decide(cache, &mut now, env)));
+        self.sequencer.used(&now);
+        match decided {
+            Ok(Ok(outcome)) => Decided::Done(outcome, time),
+            Ok(Err(rejection)) => Decided::Refused(rejection.into()),
+            Err(_) => Decided::Panicked,
+        }
+    }
+}
