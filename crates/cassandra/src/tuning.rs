@@ -43,6 +43,18 @@ impl Default for Tuning {
 }
 
 impl Tuning {
+    /// For the simulation of a cluster: within seconds, its load makes checkpoints, deep trees and garbage, but does not wait for them.
+    pub fn small() -> Self {
+        Self {
+            checkpoint_bytes: 1 << 20,
+            checkpoint_rows: 400,
+            checkpoint_interval: Duration::from_secs(4),
+            garbage_delay: Duration::from_secs(8),
+            log_row_bytes: 4 << 10,
+            ..Self::tiny()
+        }
+    }
+
     /// For tests: a few rows make deep trees, blobs, checkpoints and misses of the cache.
     pub fn tiny() -> Self {
         Self {

@@ -1,6 +1,6 @@
 //! The nodes: processes that hold a server as `steadfast start` does.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,13 +9,15 @@ use steadfast::dynamic_config::Settings;
 use steadfast::server::{
     Api, AppTransport, ClusterOptions, Options, Server, StartError, TransportError,
 };
+use store::{Check, Store, StoreError};
 use tokio::sync::watch;
 use tonic::Status;
 
 use crate::app_port::{App, AppPort};
 use crate::bucket::ColdStore;
 use crate::cluster_port::{ClusterPort, ClusterPorts};
-use crate::database::{Database, NodeStore};
+use crate::database::Database;
+use crate::joined::{self, Joined};
 pub(crate) use crate::network::NODES;
 use crate::network::{Endpoint, Host, Network};
 use crate::scheduler::{self, ClockError, Millis, OUTSIDE, ProcessId, timeout};
@@ -49,6 +51,7 @@ struct Node {
     endpoint: Endpoint,
     /// `None` while the server starts.
     api: Shared<Option<Api>>,
+    store: Shared<Option<Weak<dyn Store>>>,
     /// The process has the only receiver.
     stop: watch::Sender<bool>,
 }
@@ -84,7 +87,8 @@ impl Cluster {
         trace::outline(format_args!("node {number} starts with {clock_error:?}"));
         let (stop, stopping) = watch::channel(false);
         let endpoint = Endpoint { host: Host::Node(number), process };
-        let node = Arc::new(Node { endpoint, api: Shared::default(), stop });
+        let node =
+            Arc::new(Node { endpoint, api: Shared::default(), store: Shared::default(), stop });
         self.nodes.lock()[number] = Some(Arc::clone(&node));
         let Some(main) =
             scheduler::spawn(process, Arc::clone(self).run(Arc::clone(&node), stopping))
@@ -146,6 +150,18 @@ impl Cluster {
         self.node(number).map(|node| node.endpoint.process)
     }
 
+    /// The store's check of its data. On Cassandra, only the node that has the shards can read them.
+    pub(crate) async fn check_store(&self) -> Result<Check, StoreError> {
+        if !self.database.is_cassandra() {
+            return self.database.check();
+        }
+        let node =
+            self.only_node().and_then(|number| self.node(number)).ok_or(StoreError::Closed)?;
+        let store = node.store.lock().as_ref().and_then(Weak::upgrade).ok_or(StoreError::Closed)?;
+        let check = scheduler::spawn(node.endpoint.process, async move { store.check().await });
+        check.ok_or(StoreError::Closed)?.await.unwrap_or(Err(StoreError::Closed))
+    }
+
     /// A client's call to a node.
     pub(crate) async fn call(
         &self,
@@ -186,7 +202,7 @@ impl Cluster {
             started = self.start_server(node.endpoint) => started,
             _ = stopping.wait_for(|stop| *stop) => return,
         };
-        let (server, store) = match started {
+        let (server, Joined { store, mut fenced, handed_over, .. }) = match started {
             Ok(started) => started,
             Err(error) => {
                 trace::outline(format_args!("the server does not start: {error}"));
@@ -194,38 +210,38 @@ impl Cluster {
             }
         };
         *node.api.lock() = Some(server.api());
+        *node.store.lock() = Some(Arc::downgrade(&store));
         let is_handed_over = tokio::select! {
-            () = store.fenced() => return trace::count("zombies that found that they are fenced"),
+            () = &mut fenced => return trace::count("zombies that found that they are fenced"),
             part = server.failed() => return trace::problem(format_args!("{part} has ended")),
             _ = stopping.wait_for(|stop| *stop) => false,
-            () = store.handed_over() => true,
+            () = handed_over => true,
         };
         if is_handed_over {
             trace::count("nodes that drain for a hand-over");
         }
         tokio::select! {
             () = server.stop() => {}
-            () = store.fenced(), if is_handed_over => {}
+            () = fenced, if is_handed_over => {}
         }
     }
 
-    async fn start_server(
-        &self,
-        endpoint: Endpoint,
-    ) -> Result<(Server, Arc<NodeStore>), StartError> {
-        let store = Arc::new(NodeStore::join(Arc::clone(&self.database), endpoint).await?);
-        let port = ClusterPort::bind(self.network.clone(), &self.ports, endpoint, store.clone());
-        let cluster = ClusterOptions { membership: store.clone(), transport: Arc::new(port) };
+    async fn start_server(&self, endpoint: Endpoint) -> Result<(Server, Joined), StartError> {
+        let joined = joined::join(&self.database, endpoint).await?;
+        let (store, membership) = (joined.store.clone(), joined.membership.clone());
+        let port =
+            ClusterPort::bind(self.network.clone(), &self.ports, endpoint, membership.clone());
+        let cluster = ClusterOptions { membership, transport: Arc::new(port) };
         let options =
             Options { cluster: Some(cluster), settings: settings()?, ..Options::default() };
         let (app, is_replaced) = (self.app.lock().clone(), self.is_replaced.clone());
         let app = AppPort { network: self.network.clone(), from: endpoint, app, is_replaced };
         let app: Option<Arc<dyn AppTransport>> = Some(Arc::new(app));
         let server = match self.cold_store.as_ref().map(|it| it.options(endpoint)) {
-            Some(cold) => Server::start_with_cold_store(options, store.clone(), app, cold).await?,
-            None => Server::start_with(options, store.clone(), app).await?,
+            Some(cold) => Server::start_with_cold_store(options, store, app, cold).await?,
+            None => Server::start_with(options, store, app).await?,
         };
-        Ok((server, store))
+        Ok((server, joined))
     }
 }
 

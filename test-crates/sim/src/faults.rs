@@ -66,7 +66,8 @@ pub(crate) async fn cause(cluster: Arc<Cluster>, until: Millis) {
             happen(&cluster, fault, node, span).await;
         }
     };
-    join_all((0..chance::within(1..4)).map(|_| one_after_another())).await;
+    let faults = join_all((0..chance::within(1..4)).map(|_| one_after_another()));
+    futures_util::future::join(faults, cluster.database.disturb_replicas(until)).await;
     trace::outline("the faults are over");
 }
 

@@ -5,7 +5,7 @@
 //!
 //! - [`simulation`]: one seed. [`seeds`]: many, each in a process of its own.
 //! - [`scheduler`], [`os`], [`network`], [`database`], [`bucket`]: the world of the servers.
-//! - [`cluster`], [`cluster_port`], [`app_port`]: the nodes. [`faults`], [`ambush`]: what happens to them. [`sites`]: two clusters.
+//! - [`cluster`], [`joined`], [`cluster_port`], [`app_port`]: the nodes. [`faults`], [`ambush`]: what happens to them. [`sites`]: two clusters.
 //! - [`workload`]: clients and workers of workflows, and the checks of what they have seen. [`scenarios`]: the same for jobs,
 //!   functions and limit rules. [`connection`]: how both call the nodes. [`plant`]: mistakes that the checks must find.
 
@@ -22,6 +22,7 @@ mod cluster_port;
 mod connection;
 mod database;
 mod faults;
+mod joined;
 mod network;
 mod os;
 mod plant;
@@ -41,10 +42,10 @@ use std::time::Duration;
 use clap::Parser;
 
 use crate::plant::Plant;
-use crate::simulation::Setup;
+use crate::simulation::{Backend, Setup};
 use crate::trace::Kind;
 
-/// A seed needs about a second without optimisation.
+/// A seed needs a few seconds without optimisation.
 const PROCESSOR_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// Simulates a cluster of three nodes with faults, and checks what its clients see.
@@ -71,28 +72,32 @@ struct Arguments {
     /// Schedules start workflows and jobs, and an operator pauses and triggers them.
     #[arg(long, conflicts_with_all = ["sites", "failovers"])]
     schedules: bool,
+    /// The nodes run the real store for Cassandra, on simulated replicas.
+    #[arg(long, conflicts_with_all = ["sites", "failovers", "plant"])]
+    cassandra: bool,
     /// With --seed: makes a mistake on purpose. Some seeds must then fail.
     #[arg(long, requires = "seed")]
     plant: Option<Plant>,
 }
 
 fn main() -> ExitCode {
-    let Arguments { seeds, first, seed, outline, sites, failovers, schedules, plant } =
+    let Arguments { seeds, first, seed, outline, sites, failovers, schedules, cassandra, plant } =
         Arguments::parse();
     if !cfg!(target_os = "linux") {
         println!("the simulation needs Linux, because it replaces functions of its C library");
         return ExitCode::FAILURE;
     }
     plant.into_iter().for_each(Plant::set);
+    let backend = if cassandra { Backend::Cassandra } else { Backend::Postgres };
     let setup = match (sites, failovers, schedules) {
         (true, _, _) => Setup::TwoSites,
         (_, true, _) => Setup::Failovers,
-        (_, _, true) => Setup::Schedules,
-        _ => Setup::OneSite,
+        (_, _, true) => Setup::Schedules(backend),
+        _ => Setup::OneSite(backend),
     };
     let has_passed = match seed {
         Some(seed) => run_one(seed, setup, outline),
-        None => seeds::run(first..first.saturating_add(seeds), setup.flag()),
+        None => seeds::run(first..first.saturating_add(seeds), setup.flags()),
     };
     if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -24,8 +24,8 @@ pub(crate) fn count_line(name: &str, count: u64) -> String {
     format!("{COUNT_PREFIX}{count:9} {name}")
 }
 
-/// Returns whether all seeds have passed. Each gets the `flag`.
-pub(crate) fn run(seeds: Range<u64>, flag: Option<&str>) -> bool {
+/// Returns whether all seeds have passed. Each gets the `flags`.
+pub(crate) fn run(seeds: Range<u64>, flags: &[&str]) -> bool {
     let began = Instant::now();
     let (seeds, totals) = (Shared::new(seeds), Shared::new(Totals::default()));
     let next = || seeds.lock().next().filter(|_| totals.lock().failed.len() < FAILURES_MAX);
@@ -33,8 +33,8 @@ pub(crate) fn run(seeds: Range<u64>, flag: Option<&str>) -> bool {
         for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
                 while let Some(seed) = next() {
-                    let output = run_process(seed, flag);
-                    totals.lock().add((seed, flag), output, began.elapsed());
+                    let output = run_process(seed, flags);
+                    totals.lock().add((seed, flags), output, began.elapsed());
                 }
             });
         }
@@ -45,18 +45,18 @@ pub(crate) fn run(seeds: Range<u64>, flag: Option<&str>) -> bool {
     failed.is_empty()
 }
 
-fn run_process(seed: u64, flag: Option<&str>) -> io::Result<Output> {
+fn run_process(seed: u64, flags: &[&str]) -> io::Result<Output> {
     // This path stays valid if a build replaces the program meanwhile.
     Command::new("/proc/self/exe")
         .args(["--outline", "--seed", &seed.to_string()])
-        .args(flag)
+        .args(flags)
         .output()
 }
 
 impl Totals {
     fn add(
         &mut self,
-        (seed, flag): (u64, Option<&str>),
+        (seed, flags): (u64, &[&str]),
         output: io::Result<Output>,
         elapsed: Duration,
     ) {
@@ -80,10 +80,7 @@ impl Totals {
         if !has_passed {
             self.failed.push(seed);
             println!("seed {seed} has failed:\n{}", outline.join("\n"));
-            println!(
-                "repeat it with: cargo xtask sim --seed {seed} {}\n",
-                flag.unwrap_or_default()
-            );
+            println!("repeat it with: cargo xtask sim --seed {seed} {}\n", flags.join(" "));
         }
         if self.done.is_multiple_of(PROGRESS_EVERY) {
             println!("{} seeds after {elapsed:.0?}", self.done);

@@ -51,21 +51,38 @@ enum Keeping {
 /// Which databases and which work a seed has.
 #[derive(Clone, Copy)]
 pub(crate) enum Setup {
-    OneSite,
+    OneSite(Backend),
     TwoSites,
     /// One site with an asynchronous standby.
     Failovers,
     /// One site whose only work comes from schedules.
-    Schedules,
+    Schedules(Backend),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Backend {
+    Postgres,
+    Cassandra,
 }
 
 impl Setup {
-    pub(crate) fn flag(self) -> Option<&'static str> {
+    pub(crate) fn flags(self) -> &'static [&'static str] {
         match self {
-            Self::OneSite => None,
-            Self::TwoSites => Some("--sites"),
-            Self::Failovers => Some("--failovers"),
-            Self::Schedules => Some("--schedules"),
+            Self::OneSite(Backend::Postgres) => &[],
+            Self::OneSite(Backend::Cassandra) => &["--cassandra"],
+            Self::TwoSites => &["--sites"],
+            Self::Failovers => &["--failovers"],
+            Self::Schedules(Backend::Postgres) => &["--schedules"],
+            Self::Schedules(Backend::Cassandra) => &["--schedules", "--cassandra"],
+        }
+    }
+}
+
+impl Backend {
+    fn start(self) -> Arc<Database> {
+        match self {
+            Self::Postgres => Database::start(None),
+            Self::Cassandra => Database::cassandra(),
         }
     }
 }
@@ -79,19 +96,25 @@ pub(crate) fn run(seed: u64, setup: Setup) -> Trace {
     let keeping = KEEPING[(seed % KEEPING.len() as u64) as usize];
     match setup {
         Setup::Failovers => scheduler::run(failovers()),
-        Setup::Schedules => scheduler::run(schedules()),
+        Setup::Schedules(backend) => scheduler::run(schedules(backend)),
         Setup::TwoSites if seed.is_multiple_of(2) => scheduler::run(take_over(subjects)),
         Setup::TwoSites => scheduler::run(hand_over(subjects)),
-        Setup::OneSite => {
-            scheduler::run(one_site(subjects, keeping, seed.is_multiple_of(GENTLE_EVERY)))
+        Setup::OneSite(backend) => {
+            scheduler::run(one_site(backend, subjects, keeping, seed.is_multiple_of(GENTLE_EVERY)))
         }
     }
     trace::end()
 }
 
-async fn one_site(subjects: &'static [Subject], keeping: Keeping, is_gentle: bool) {
-    let cluster =
-        Cluster::on(Database::start(None), (keeping == Keeping::Cold).then(ColdStore::start));
+async fn one_site(
+    backend: Backend,
+    subjects: &'static [Subject],
+    keeping: Keeping,
+    is_gentle: bool,
+) {
+    // A store on Cassandra has no cold runs.
+    let has_cold_store = keeping == Keeping::Cold && backend == Backend::Postgres;
+    let cluster = Cluster::on(backend.start(), has_cold_store.then(ColdStore::start));
     (0..NODES).for_each(|node| cluster.start(node));
     let storm = async {
         match is_gentle {
@@ -141,11 +164,11 @@ async fn failovers() {
     if timeout(2 * STORM + RECOVERY_MAX, all).await.is_none() {
         trace::problem("the faults are over, but the workflows do not end");
     }
-    check_store(&cluster);
+    check_store(&cluster).await;
 }
 
-async fn schedules() {
-    let cluster = Cluster::on(Database::start(None), None);
+async fn schedules(backend: Backend) {
+    let cluster = Cluster::on(backend.start(), None);
     (0..NODES).for_each(|node| cluster.start(node));
     let all = Scheduled::draw(&cluster, STORM);
     let played = join_all(all.iter().map(Scheduled::play));
@@ -159,7 +182,7 @@ async fn schedules() {
     if timeout(RECOVERY_MAX, join_all(all.iter().map(Scheduled::verify))).await.is_none() {
         trace::problem("the data cannot be read");
     }
-    check_store(&cluster);
+    check_store(&cluster).await;
 }
 
 /// All checks hold as with one site, so a hand-over loses and doubles nothing.
@@ -201,7 +224,7 @@ async fn take_over(subjects: &'static [Subject]) {
     if old_work.shares_attempts_with(&new_work) {
         trace::count("take-overs that repeat an attempt");
     }
-    check_store(new);
+    check_store(new).await;
 }
 
 fn check_losses(lost: &[Probe], guard: Millis) {
@@ -262,11 +285,11 @@ async fn simulate<'c>(
     if timeout(RECOVERY_MAX, verify).await.is_none() {
         trace::problem("the data cannot be read");
     }
-    check_store(active);
+    check_store(active).await;
 }
 
-fn check_store(cluster: &Cluster) {
-    match cluster.database.check() {
+async fn check_store(cluster: &Cluster) {
+    match cluster.check_store().await {
         Ok(store::Check { orphans: 0, gaps: 0, doubles: 0, .. }) => {}
         other => trace::problem(format_args!("the store's check: {other:?}")),
     }

@@ -5,18 +5,21 @@
 //! - [`writer`]: the task that makes group commits.
 //! - [`node_store`], [`node_packs`]: what the server calls.
 //! - [`pair`], [`standing`]: the databases of two sites, and what their nodes do besides.
+//! - [`ring`]: Cassandra instead, with the real store.
 
 mod closed_runs;
 mod node;
 mod node_packs;
 mod node_store;
 mod pair;
+mod ring;
 mod standing;
 mod tables;
 mod writer;
 
 use std::sync::Arc;
 
+use cassandra::simulated::SimulatedTables;
 use steadfast::server::TransportError;
 use store::site::SiteName;
 
@@ -37,6 +40,8 @@ pub(crate) struct Database {
     tables: Shared<Tables>,
     /// How long a store repeats a commit. After that, the server hears that the outcome is unknown.
     timeout: Millis,
+    /// With these replicas, the nodes do not use the tables.
+    ring: Option<SimulatedTables>,
 }
 
 /// What the database of one of two sites has besides.
@@ -49,13 +54,18 @@ pub(crate) struct OfSite {
 
 impl Database {
     pub(crate) fn start(of_site: Option<OfSite>) -> Arc<Self> {
-        Arc::new(Self {
+        Arc::new(Self::model(of_site))
+    }
+
+    fn model(of_site: Option<OfSite>) -> Self {
+        Self {
             network: Network::new(),
             of_site,
             process: Shared::new(start_process()),
             tables: Shared::default(),
             timeout: chance::one_of(&[0, 500, 5_000]),
-        })
+            ring: None,
+        }
     }
 
     /// For one site, which can [fail over](Self::fail_over).

@@ -83,6 +83,9 @@ impl Aging {
 
     /// The checks that need the nodes which have had the faults: a start would make up for what they have missed.
     pub(crate) async fn settle(&self) {
+        if self.cluster.database.is_cassandra() {
+            return self.await_none("have not expired", SETTLING_MAX, || self.listed()).await;
+        }
         self.await_none("have not expired", SETTLING_MAX, || async { self.unexpired() }).await;
         let streams = || async {
             let streams = self.cluster.database.closed_runs().streams;
@@ -117,6 +120,15 @@ impl Aging {
                 _ => trace::problem(format_args!("{id} has another input")),
             }
         }
+    }
+
+    /// The runs with a short retention that a list has. No model sees the commits of the real store.
+    async fn listed(&self) -> Vec<String> {
+        let request =
+            ListWorkflowExecutionsRequest { namespace: BRIEF.to_owned(), ..Default::default() };
+        let page = self.client(BRIEF).must(BRIEF, &request).await;
+        let runs = page.into_iter().flat_map(|page| page.executions);
+        runs.filter_map(|run| Some(run.execution?.workflow_id)).collect()
     }
 
     pub(super) fn unexpired(&self) -> Vec<String> {
