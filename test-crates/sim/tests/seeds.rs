@@ -13,12 +13,6 @@ fn simulate(arguments: &[&str]) -> String {
     text
 }
 
-fn assert_seeds_pass(count: &str, arguments: &[&str]) {
-    let summary = simulate(&[&["--seeds", count], arguments].concat());
-    assert!(summary.contains(&format!("\n{count} seeds in ")), "{summary}");
-    assert!(summary.contains("answers checked for linearizability"), "{summary}");
-}
-
 /// Runs `count` seeds, and further ones until all of `wanted` has happened, so that no test needs a lucky seed. Each seed must pass.
 fn assert_seeds_reach(count: u32, arguments: &[&str], wanted: &[&str]) {
     let mut missing = wanted.to_vec();
@@ -35,50 +29,13 @@ fn assert_seeds_reach(count: u32, arguments: &[&str], wanted: &[&str]) {
 
 #[test]
 fn the_first_seeds_keep_the_guarantees() {
-    assert_seeds_pass("2", &[]);
+    let summary = simulate(&["--seeds", "2"]);
+    assert!(summary.contains("\n2 seeds in "), "{summary}");
+    assert!(summary.contains("answers checked for linearizability"), "{summary}");
 }
 
-/// Together with the first seeds, each choice of scenarios runs twice.
-#[test]
-#[ignore = "slow"]
-fn further_seeds_keep_the_guarantees() {
-    assert_seeds_pass("8", &["--first", "2"]);
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_take_over_and_a_hand_over_keep_the_guarantees() {
-    assert_seeds_pass("2", &["--sites"]);
-}
-
-#[test]
-#[ignore = "slow"]
-fn results_follow_from_their_histories_after_failovers() {
-    assert_seeds_reach(2, &["--failovers"], &["completions refused after a loss"]);
-}
-
-#[test]
-#[ignore = "slow"]
-fn schedules_account_for_each_due_time() {
-    assert_seeds_reach(2, &["--schedules"], &["due times checked"]);
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_seed_repeats_exactly() {
-    // The first has all scenarios and a cold store, and the second has many workflows.
-    let traces = ["4", "5"].map(|seed| {
-        let [first, second] = [(); 2].map(|()| simulate(&["--seed", seed]));
-        let difference = first.lines().zip(second.lines()).find(|(one, other)| one != other);
-        assert_eq!(difference, None, "seed {seed}");
-        assert_eq!(first.len(), second.len(), "seed {seed}");
-        first
-    });
-    assert!(traces[0] != traces[1]);
-}
-
-/// These check what many seeds reach together, so they include the seeds above.
-mod nightly {
+/// Together, these run at least 200 seeds.
+mod fixed_seeds {
     use super::*;
 
     /// With these, each choice of scenarios has a gentle seed.
@@ -151,7 +108,7 @@ mod nightly {
             "kills after a cut",
             "starts while the buckets are cut off",
         ];
-        assert_seeds_reach(SEEDS, &[], &wanted);
+        assert_seeds_reach(2 * SEEDS, &[], &wanted);
     }
 
     #[test]
@@ -171,21 +128,21 @@ mod nightly {
 
     #[test]
     #[ignore = "slow"]
-    fn only_a_loss_that_goes_unnoticed_falsifies_a_result() {
+    fn results_follow_from_their_histories_after_failovers() {
         let wanted = [
             "failovers that lose commits",
             "failovers that lose nothing",
             "resets by the operator",
+            "completions refused after a loss",
         ];
         assert_seeds_reach(SEEDS, &["--failovers"], &wanted);
-        let plant = ["--failovers", "--plant", "unnoticed-loss"];
-        assert!((0..100).any(|seed| finds(seed, &plant, "but its history gives")));
     }
 
     #[test]
     #[ignore = "slow"]
     fn schedules_keep_their_guarantees_under_faults() {
         let wanted = [
+            "due times checked",
             "runs by hand",
             "refused runs",
             "pauses of schedules",
@@ -197,11 +154,54 @@ mod nightly {
         assert_seeds_reach(SEEDS, &["--schedules"], &wanted);
     }
 
+    #[test]
+    #[ignore = "slow"]
+    fn the_store_for_cassandra_meets_all_faults_and_operators() {
+        let wanted = [
+            "fault: unreliable replicas",
+            "fault: full disk",
+            "zombies that found that they are fenced",
+            "Cassandra: reads of pages",
+            "Cassandra: deletions of pages",
+            "Cassandra: deletions in logs",
+            "pauses of functions",
+            "resets of runs with large payloads",
+        ];
+        assert_seeds_reach(SEEDS / 2, &["--cassandra"], &wanted);
+        assert_seeds_reach(10, &["--cassandra", "--schedules"], &["pauses of schedules"]);
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn a_seed_repeats_exactly() {
+        // The first has all scenarios and a cold store, and the second has many workflows and the store for Cassandra.
+        let traces = ["--seed 4", "--seed 5 --cassandra"].map(|seed| {
+            let [first, second] = [(); 2].map(|()| simulate(&Vec::from_iter(seed.split(' '))));
+            let difference = first.lines().zip(second.lines()).find(|(one, other)| one != other);
+            assert_eq!(difference, None, "seed {seed}");
+            assert_eq!(first.len(), second.len(), "seed {seed}");
+            first
+        });
+        assert!(traces[0] != traces[1]);
+    }
+}
+
+/// These show that the checks can fail.
+mod nightly {
+    use super::*;
+
     fn finds(seed: u32, arguments: &[&str], problem: &str) -> bool {
         let mut command = Command::new(env!("CARGO_BIN_EXE_steadfast-sim"));
         command.args(["--outline", "--seed", &seed.to_string()]).args(arguments);
         let output = command.output().unwrap();
         !output.status.success() && String::from_utf8_lossy(&output.stdout).contains(problem)
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn a_loss_that_goes_unnoticed_falsifies_a_result() {
+        let plant = ["--failovers", "--plant", "unnoticed-loss"];
+        assert!((0..100).any(|seed| finds(seed, &plant, "but its history gives")));
     }
 
     #[test]

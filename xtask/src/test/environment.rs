@@ -45,7 +45,7 @@ pub(super) struct Environment<'a> {
 impl Environment<'_> {
     pub(super) fn command(&self, suite: &Suite) -> Command {
         let mut command = match suite.kind {
-            Kind::Lint => with_lowest_priority(&shell(suite.command)),
+            Kind::Background => with_lowest_priority(&shell(suite.command)),
             _ => shell(suite.command),
         };
         command.args(self.arguments);

@@ -46,7 +46,7 @@ fn build(server: &Server, suites: &[&Suite]) -> Result<(), String> {
     if any_runs("cargo test") {
         step::run("build the Rust tests", shell("cargo test --workspace --no-run"))?;
     }
-    if suites.iter().any(|suite| suite.kind != Kind::Lint) {
+    if suites.iter().any(|suite| suite.kind != Kind::Background) {
         server.build()?;
     }
     let Some(installing) = installing else { return Ok(()) };

@@ -8,9 +8,9 @@ use super::process::{self, LOGS, Process};
 use super::report::Outcome;
 use super::suite::{Kind, Suite};
 
-/// A linter has the lowest priority, so a long row of tests could starve it until its timeout. When it has run for this long,
-/// no further suite starts, and it gets the cores as the running ones end.
-const LINT_STARVED_AFTER: Duration = Duration::from_secs(20 * 60);
+/// A suite in the background has the lowest priority, so a long row of tests could starve it until its timeout. When it has
+/// run for this long, no further suite starts, and it gets the cores as the running ones end.
+const STARVED_AFTER: Duration = Duration::from_secs(20 * 60);
 
 /// All suites run, so that one run shows all that fail. A single suite prints its output as it goes.
 /// `on_end` gets the outcome of each suite that has run, as soon as it has ended.
@@ -64,7 +64,7 @@ fn with_builds<'s>(suites: &[&'s Suite]) -> Vec<&'s Suite> {
 
 /// The position of the first waiting suite that may start. `running` says how long each running suite has run.
 fn next(waiting: &[&Suite], running: &[(Kind, Duration)], outcomes: &[Outcome]) -> Option<usize> {
-    if running.iter().any(|(kind, time)| *kind == Kind::Lint && *time > LINT_STARVED_AFTER) {
+    if running.iter().any(|(kind, time)| *kind == Kind::Background && *time > STARVED_AFTER) {
         return None;
     }
     let slots = (cores() / 2).clamp(2, 4);
@@ -85,12 +85,12 @@ fn may_start(kind: Kind, running: &[Kind], slots: usize) -> bool {
     if running.contains(&Kind::Exclusive) {
         return false;
     }
-    let has_slot = running.iter().filter(|kind| **kind != Kind::Lint).count() < slots;
+    let has_slot = running.iter().filter(|kind| **kind != Kind::Background).count() < slots;
     let is_cargo_free = running.iter().all(|kind| *kind == Kind::Test);
     match kind {
         Kind::Test => has_slot,
         Kind::CargoTest => has_slot && is_cargo_free,
-        Kind::Lint => is_cargo_free,
+        Kind::Background => is_cargo_free,
         Kind::Exclusive => running.is_empty(),
     }
 }
@@ -99,7 +99,7 @@ fn may_start(kind: Kind, running: &[Kind], slots: usize) -> bool {
 mod tests {
     use super::*;
     use crate::test::suite::{Tier, suite};
-    use Kind::{CargoTest, Exclusive, Lint, Test};
+    use Kind::{Background, CargoTest, Exclusive, Test};
 
     const BUILD: Suite = suite("build", Tier::Nightly, Exclusive, &[], "");
     const PLAIN: Suite = suite("plain", Tier::Nightly, Test, &[], "");
@@ -118,24 +118,24 @@ mod tests {
     }
 
     #[test]
-    fn a_starved_linter_holds_the_other_suites_back() {
+    fn a_starved_suite_holds_the_others_back() {
         let minutes = |count: u64| Duration::from_secs(count * 60);
-        assert_eq!(next(&[&PLAIN], &[(Lint, minutes(19))], &[]), Some(0));
-        assert_eq!(next(&[&PLAIN], &[(Lint, minutes(21))], &[]), None);
+        assert_eq!(next(&[&PLAIN], &[(Background, minutes(19))], &[]), Some(0));
+        assert_eq!(next(&[&PLAIN], &[(Background, minutes(21))], &[]), None);
         assert_eq!(next(&[&PLAIN], &[(Test, minutes(21))], &[]), Some(0));
     }
 
     #[test]
     fn suites_share_the_slots_and_cargos_lock() {
         let admitted = |running: &[Kind]| {
-            let all = [Test, CargoTest, Lint, Exclusive].into_iter();
+            let all = [Test, CargoTest, Background, Exclusive].into_iter();
             Vec::from_iter(all.filter(|kind| may_start(*kind, running, 2)))
         };
-        assert_eq!(admitted(&[]), [Test, CargoTest, Lint, Exclusive]);
-        assert_eq!(admitted(&[Test]), [Test, CargoTest, Lint]);
+        assert_eq!(admitted(&[]), [Test, CargoTest, Background, Exclusive]);
+        assert_eq!(admitted(&[Test]), [Test, CargoTest, Background]);
         assert_eq!(admitted(&[CargoTest]), [Test]);
-        assert_eq!(admitted(&[Test, Lint]), [Test]);
-        assert_eq!(admitted(&[Test, Test]), [Lint]);
+        assert_eq!(admitted(&[Test, Background]), [Test]);
+        assert_eq!(admitted(&[Test, Test]), [Background]);
         assert_eq!(admitted(&[Exclusive]), []);
     }
 }

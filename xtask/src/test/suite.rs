@@ -37,7 +37,7 @@ pub(super) enum Kind {
     /// The same, but it also takes cargo's lock on the build folder.
     CargoTest,
     /// It measures no time, so it runs at the lowest priority and takes no slot. It needs no server, and may take cargo's lock.
-    Lint,
+    Background,
     /// It uses all cores, so nothing runs beside it.
     Exclusive,
 }
@@ -87,7 +87,7 @@ impl Suite {
             // Its options say how long it runs.
             _ if self.name == "soak" => Duration::MAX,
             Kind::Test | Kind::CargoTest => Duration::from_secs(30 * 60),
-            Kind::Lint | Kind::Exclusive => Duration::from_secs(60 * 60),
+            Kind::Background | Kind::Exclusive => Duration::from_secs(60 * 60),
         }
     }
 
@@ -148,7 +148,7 @@ mod tests {
     #[test]
     fn the_first_tier_needs_only_the_toolchains_and_has_no_linter() {
         for suite in choose(&["core"]).unwrap() {
-            assert!(suite.needs.is_empty() && suite.kind != Kind::Lint, "{}", suite.name);
+            assert!(suite.needs.is_empty() && suite.kind != Kind::Background, "{}", suite.name);
         }
     }
 }

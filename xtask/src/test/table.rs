@@ -10,7 +10,7 @@
 use super::areas::*;
 use super::builds::*;
 use super::needs::*;
-use super::suite::Kind::{CargoTest, Exclusive, Lint, Test};
+use super::suite::Kind::{Background, CargoTest, Exclusive, Test};
 use super::suite::Tier::{Ci, Core, Nightly, OnRequest};
 use super::suite::{Suite, suite};
 
@@ -42,19 +42,22 @@ pub(super) const SUITES: &[Suite] = &[
 
     // It comes before the linters, which would make it wait for cargo's lock.
     suite("rust-services", Ci, CargoTest, &[LINUX, POSTGRES, OPENSSL, GIT, USER_NAMESPACES],
-        "cargo test --workspace --no-fail-fast --tests -- --ignored --skip nightly:: --skip on_replicas::"),
-    suite("lint/format", Ci, Lint, &[RUSTFMT],
+        "cargo test --workspace --no-fail-fast --tests -- --ignored --skip fixed_seeds:: --skip nightly:: --skip on_replicas::"),
+    suite("lint/format", Ci, Background, &[RUSTFMT],
         "cargo fmt --all --check"),
-    suite("lint/tidy", Ci, Lint, &[],
+    suite("lint/tidy", Ci, Background, &[],
         "cargo xtask tidy"),
-    suite("lint/samples-lock", Ci, Lint, &[],
+    suite("lint/samples-lock", Ci, Background, &[],
         "cargo tree --locked --manifest-path samples/Cargo.toml --package embedded --depth 0"),
-    suite("lint/scripts", Ci, Lint, &[GIT],
+    suite("lint/scripts", Ci, Background, &[GIT],
         "tests/lint/run"),
-    suite("lint/clippy", Ci, Lint, &[CLIPPY],
+    suite("lint/clippy", Ci, Background, &[CLIPPY],
         "cargo clippy --workspace --all-targets --keep-going --quiet -- --deny warnings"),
-    suite("lint/cassandra", Ci, Lint, &[CLIPPY],
+    suite("lint/cassandra", Ci, Background, &[CLIPPY],
         "cargo clippy --package steadfast-cassandra --features driver --no-deps --quiet -- --deny warnings"),
+    // Its time is simulated, so it can use the CPU time that the other suites leave.
+    suite("simulation", Ci, Background, &[LINUX],
+        "cargo test --workspace --test seeds -- --ignored fixed_seeds::"),
     // These mostly wait, which leaves CPU time to the failovers of `rust-services`.
     suite("wire-services", Ci, Test, &[TEMPORAL, OPENSSL],
         "tests/run --server pytest tests/wire -n 6 --dist worksteal -m 'needs or slow'"),
@@ -105,7 +108,7 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run node --test clients/workflows/test/services/*.test.js"),
     suite("wire-cold", Ci, Test, &[TEMPORAL],
         "tests/run python tests/wire/cold_mode.py tests/wire/test_history.py tests/wire/test_reset.py -n 4 -m 'not slow'"),
-    suite("harness", Ci, Test, &[GIT],
+    suite("harness", Ci, Test, &[GIT, POSTGRES],
         "tests/run pytest tests/harness && tests/run node --test tests/shared/node/*.test.js"),
     suite("bench-rules", Ci, Test, &[],
         "tests/run pytest bench -ra -p no:cacheprovider"),
@@ -117,18 +120,18 @@ pub(super) const SUITES: &[Suite] = &[
         "cargo test --workspace --no-fail-fast --tests -- --ignored nightly::")
         .paths(&[SIMULATOR,
             "test-crates/{conformance,crash,test-postgres,test-stores} crates/{clock,filter,store} crates/node/src/{cluster,shard}"]),
-    suite("dependencies", Nightly, Lint, &[CARGO_DENY],
+    suite("dependencies", Nightly, Background, &[CARGO_DENY],
         "cargo deny check bans licenses sources")
         .paths(&[MANIFESTS, "test-crates/*/Cargo.toml deny.toml"]),
-    suite("lint/rustdoc", Nightly, Lint, &[],
+    suite("lint/rustdoc", Nightly, Background, &[],
         "RUSTDOCFLAGS='--deny warnings --allow rustdoc::private_intra_doc_links' \
          cargo doc --workspace --exclude steadfast-proto --lib --no-deps --document-private-items --quiet \
          --features tokio/test-util")
         .paths(&["{crates,test-crates}/*/src crates/*/proto"]),
-    suite("macos", Nightly, Lint, &[LINUX, CROSS_TOOLCHAIN],
+    suite("macos", Nightly, Background, &[LINUX, CROSS_TOOLCHAIN],
         "tests/platforms/check-macos")
         .paths(&[PLATFORM, MANIFESTS, "test-crates/{conformance,crash,loadgen} test-crates/sim/src/{main,os}.rs tests/platforms/check-macos"]),
-    suite("embedding", Nightly, Lint, &[],
+    suite("embedding", Nightly, Background, &[],
         "cargo check --locked --manifest-path samples/Cargo.toml --package embedded --quiet --target-dir target/samples")
         .paths(&[MANIFESTS, "crates/steadfast/src/{lib.rs,server*} samples/{Cargo.*,embedded}"]),
     suite("ui", Nightly, Test, &[LINUX, CHROMIUM, TEMPORAL, OPENSSL],

@@ -20,13 +20,18 @@ fn files() -> Vec<PathBuf> {
 /// Linters are left out, because they read many files and run none.
 fn chosen_by(file: &str) -> Vec<&'static str> {
     let is_chosen = |suite: &&Suite| pattern::any_matches(&suite.patterns(), Path::new(file));
-    SUITES.iter().filter(|it| it.kind != Kind::Lint).filter(is_chosen).map(|it| it.name).collect()
+    SUITES
+        .iter()
+        .filter(|it| it.kind != Kind::Background)
+        .filter(is_chosen)
+        .map(|it| it.name)
+        .collect()
 }
 
 #[test]
 #[ignore = "needs git"]
 fn each_file_of_the_product_chooses_a_suite_that_is_no_linter() {
-    let suites = SUITES.iter().filter(|suite| suite.kind != Kind::Lint);
+    let suites = SUITES.iter().filter(|suite| suite.kind != Kind::Background);
     let mut patterns = pattern::expand(NOT_PRODUCT);
     patterns.extend(suites.flat_map(Suite::patterns));
     let mut forgotten = files();
