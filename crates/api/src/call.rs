@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use access::sign_in::SessionId;
 use access::{Credential, Principal, Revision};
+use bytes::Bytes;
 use engine::Namespace;
 use engine::routing::matching::Rank;
+use futures_util::future::BoxFuture;
 use http::HeaderMap;
 use proto::temporal::api::errordetails::v1::{
     ClientVersionNotSupportedFailure, ServerVersionNotSupportedFailure,
@@ -24,6 +26,9 @@ use super::Frontend;
 use super::versions::{Range, Version};
 
 pub use proto::SERVER_VERSION;
+
+/// The future of a call's framed answer.
+pub(crate) type Answering = BoxFuture<'static, Result<Bytes, WireError>>;
 
 /// The clients whose versions are checked, and the first major version that is not supported. Clients with other names
 /// are not checked (docs/reference/behaviour.md#client-versions).

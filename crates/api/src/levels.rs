@@ -15,8 +15,10 @@ use proto::temporal::api::command::v1::Command;
 use proto::temporal::api::command::v1::command::Attributes;
 use proto::temporal::api::schedule::v1::Schedule;
 use rpc::error::WireError;
+use store::StoreFuture;
 
 use crate::api;
+use crate::call::Answering;
 use crate::rule::{Access, Rule};
 
 /// A level, and the words for what needs it.
@@ -25,13 +27,29 @@ type Capability = (u32, &'static str);
 const STREAMS: Capability = (level::STREAMS, "streams");
 const PAUSED_FUNCTIONS: Capability = (level::BULK, "paused functions");
 
-/// Refuses a request while a node lacks the level that it needs.
-pub(crate) fn admit(levels: &Levels, rule: Rule, request: &dyn Any) -> Result<(), WireError> {
-    let Some((level, capability)) = needed(request) else { return Ok(()) };
-    match rule.access {
-        Access::Read | Access::ReadOrWork => Ok(levels.check(level, capability)?),
-        _ => Ok(levels.require(level, capability)?),
+/// The note of a level, if the store still lacks it.
+#[must_use]
+pub(crate) struct Note(Option<StoreFuture<()>>);
+
+impl Note {
+    /// Lets a handler begin only when the note is durable.
+    pub(crate) fn before(self, answering: Answering) -> Answering {
+        let Some(note) = self.0 else { return answering };
+        Box::pin(async move {
+            note.await?;
+            answering.await
+        })
     }
+}
+
+/// Refuses a request while a node lacks the level that it needs.
+pub(crate) fn admit(levels: &Levels, rule: Rule, request: &dyn Any) -> Result<Note, WireError> {
+    let Some((level, capability)) = needed(request) else { return Ok(Note(None)) };
+    levels.check(level, capability)?;
+    Ok(Note(match rule.access {
+        Access::Read | Access::ReadOrWork => None,
+        _ => levels.note(level),
+    }))
 }
 
 #[rustfmt::skip]

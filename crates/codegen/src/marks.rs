@@ -24,7 +24,7 @@ struct Journals {
     messages: BTreeMap<String, MessageDescriptor>,
 }
 
-/// Returns the implementations, the highest level, and for tests the names of the fields without a mark.
+/// Returns the implementations, the highest level, and for tests the fields without a mark and the number of those with level 0.
 pub(crate) fn generate(pool: &DescriptorPool, is_own: fn(&str) -> bool) -> Result<String> {
     let journals = Journals::find(pool, is_own)?;
     let fields = Vec::from_iter(journals.messages.values().flat_map(MessageDescriptor::fields));
@@ -37,11 +37,13 @@ pub(crate) fn generate(pool: &DescriptorPool, is_own: fn(&str) -> bool) -> Resul
     let highest = fields.iter().map(|field| journals.level_of(field)).max().unwrap_or(0);
     let unmarked = fields.iter().filter(|field| journals.mark(field).is_none());
     let unmarked = Vec::from_iter(unmarked.map(FieldDescriptor::full_name));
+    let of_level_0 = fields.iter().filter(|it| journals.mark(it) == Some(Mark::Level(0))).count();
     let needed =
         journals.messages.values().filter(|it| journals.is_change(it) || journals.has_level(it));
     let implementations = String::from_iter(needed.map(|message| journals.implementation(message)));
     Ok(format!(
         "pub(crate) const HIGHEST_LEVEL: u32 = {highest};\n\
+         #[cfg(test)]\npub(crate) const OF_LEVEL_0: usize = {of_level_0};\n\
          #[cfg(test)]\npub(crate) const UNMARKED: &[&str] = &{unmarked:?};\n{implementations}"
     ))
 }

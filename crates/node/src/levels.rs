@@ -11,7 +11,7 @@ use bytes::Bytes;
 use engine::values::level;
 use peers::{Contact, Peers};
 use rpc::error::CallError;
-use store::{Store, StoreError};
+use store::{Store, StoreError, StoreFuture};
 
 /// The key of a note is this prefix and a level. Its value is the version that has written it. Each level has a key of its own,
 /// so that no node can lower what another one has noted.
@@ -51,6 +51,11 @@ pub fn check_notes<'a>(
 pub async fn check_store(store: &dyn Store) -> Result<Result<(), NewerData>, StoreError> {
     let notes = store.meta_scan(NOTES).await?;
     Ok(check_notes(notes.iter().map(|(key, value)| (key, value))))
+}
+
+/// Keeps servers of a lower level off the store.
+pub fn write_note(store: &dyn Store, level: u32) -> StoreFuture<()> {
+    store.meta_put(vec![(format!("{NOTES}{level}"), Some(level::VERSION.into()))])
 }
 
 /// A member of the cluster that has a lower level than this node.
@@ -122,25 +127,25 @@ impl Levels {
     /// As [`Self::check`], for a caller that writes data of this level next.
     ///
     /// # Errors
-    /// As [`Self::check`].
-    pub fn require(&self, level: u32, capability: &str) -> Result<(), CallError> {
+    /// As [`Self::check`], or the store cannot write the note.
+    pub async fn require(&self, level: u32, capability: &str) -> Result<(), CallError> {
         self.check(level, capability)?;
-        self.note(level);
-        Ok(())
+        let Some(note) = self.note(level) else { return Ok(()) };
+        Ok(note.await?)
     }
 
-    /// Queues the note of a level, unless the store has it. The store makes a note durable before any commit that it gets later.
-    pub(crate) fn note(&self, level: u32) {
+    /// Writes the note of a level, unless the store has it. Data of that level must wait for the result.
+    #[must_use]
+    pub fn note(&self, level: u32) -> Option<StoreFuture<()>> {
         if level <= self.0.noted.load(Ordering::Relaxed) {
-            return;
+            return None;
         }
-        let note = (format!("{NOTES}{level}"), Some(level::VERSION.into()));
-        let written = self.0.store.meta_put(vec![note]);
+        let written = write_note(&*self.0.store, level);
         let shared = Arc::clone(&self.0);
-        tokio::spawn(async move {
-            if written.await.is_ok() {
-                shared.noted.fetch_max(level, Ordering::Relaxed);
-            }
-        });
+        Some(Box::pin(async move {
+            written.await?;
+            shared.noted.fetch_max(level, Ordering::Relaxed);
+            Ok(())
+        }))
     }
 }

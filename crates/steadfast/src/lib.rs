@@ -10,7 +10,6 @@
 pub mod cli;
 mod config;
 mod error;
-mod newer_data;
 mod notice;
 mod output;
 mod run;

@@ -18,10 +18,10 @@ use store::{
     PostgresError, PostgresStore, SiteGate, SqliteStore, Stopped, Store, StoreError,
 };
 use tokio::net::{TcpListener, ToSocketAddrs, UdpSocket};
+use transfer::newer_data;
 
 use crate::config::{ClusterFlags, Dev};
 use crate::error::{ClockOffset, ProcessError};
-use crate::newer_data;
 use crate::server::{ClusterOptions, StartError};
 
 pub(crate) struct Storage {
@@ -155,7 +155,7 @@ impl Storage {
 }
 
 /// For `map_err`.
-fn refused_as_newer(place: impl ToString) -> impl FnOnce(NewerData) -> ProcessError {
+pub(crate) fn refused_as_newer(place: impl ToString) -> impl FnOnce(NewerData) -> ProcessError {
     move |cause| ProcessError::NewerData { place: place.to_string(), cause }
 }
 

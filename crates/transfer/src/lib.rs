@@ -5,6 +5,7 @@
 //! - [`backup`] copies a SQLite file, and puts a copy back.
 //! - [`lost`] compares the databases of two sites.
 //! - [`place`]: where a store is. [`target`]: a store that an import writes. [`notes`]: keep servers off an unfinished import.
+//! - [`newer_data`]: keeps this version off the store of a newer one.
 //!
 //! The large public functions return boxed futures, because an `async fn` is compiled again in each crate that awaits it.
 //!
@@ -22,6 +23,7 @@ mod format;
 pub mod import;
 pub mod lost;
 mod new_file;
+pub mod newer_data;
 pub mod notes;
 mod place;
 mod progress;

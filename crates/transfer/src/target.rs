@@ -14,6 +14,7 @@ use tokio::sync::OnceCell;
 
 use super::error::MoveError;
 use super::new_file::check_no_part_of_database;
+use super::newer_data;
 use super::notes::UNFINISHED;
 use super::place::Place;
 
@@ -109,17 +110,22 @@ async fn open(place: &Place) -> Result<Arc<dyn Store>, MoveError> {
     match place {
         Place::File(path) => {
             check_no_part_of_database(path)?;
+            newer_data::check_file(path)?;
             Ok(Arc::new(SqliteStore::open(path).map_err(place.refused())?))
         }
         Place::Postgres { address, cluster } => {
+            newer_data::check_postgres(address).await?;
             fence_others(
                 PostgresStore::open(address, &joining(cluster)).await.map_err(place.failed())?,
             )
             .await
         }
         Place::Cassandra { address, cluster } => {
-            let joined = async { Keyspace::create(address).await?.join(&joining(cluster)).await };
-            fence_others(joined.await.map_err(MoveError::of_keyspace(address))?).await
+            let keyspace =
+                Keyspace::create(address).await.map_err(MoveError::of_keyspace(address))?;
+            newer_data::check_keyspace(&keyspace).await?;
+            let joined = keyspace.join(&joining(cluster)).await;
+            fence_others(joined.map_err(MoveError::of_keyspace(address))?).await
         }
     }
 }

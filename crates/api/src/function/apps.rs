@@ -56,7 +56,7 @@ pub(crate) async fn register(
     }
     let (node, name) = (&frontend.node, registered.app.name.clone());
     if registered.functions.iter().any(|function| function.needs_new_nodes()) {
-        node.levels.require(level::RECURRING, "extended cron expressions")?;
+        node.levels.require(level::RECURRING, "extended cron expressions").await?;
     }
     let held_back = BTreeMap::from_iter(node.shards.read_bus(&namespace, read::held_back).await?);
     let has_line = |id: &String| held_back.get(id).is_some_and(|counts| counts.waiting > 0);

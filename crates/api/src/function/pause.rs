@@ -5,12 +5,10 @@ use engine::values::level;
 use proto::steadfast::api::v1 as own;
 
 use super::{ask_bus, check_registered};
-use crate::{Call, Frontend, WireError, validate};
+use crate::{Call, WireError, validate};
 
 /// An older node would never move the queues of a singleton.
-fn check_queues(frontend: &Frontend) -> Result<(), WireError> {
-    Ok(frontend.node.levels.require(level::SAFEGUARDS, "the backlogs of singletons")?)
-}
+const QUEUES: &str = "the backlogs of singletons";
 
 pub(crate) async fn pause(
     Call { frontend, request, namespace, .. }: Call<own::PauseFunctionRequest>,
@@ -18,7 +16,11 @@ pub(crate) async fn pause(
     let own::PauseFunctionRequest { function_id, reason, .. } = request;
     validate::length(&reason, &frontend.limits, "The reason is too long.")?;
     check_registered(&frontend, &namespace, &function_id).await?;
-    let allows_queues = check_queues(&frontend).is_ok();
+    let levels = &frontend.node.levels;
+    let allows_queues = levels.check(level::SAFEGUARDS, QUEUES).is_ok();
+    if allows_queues {
+        levels.require(level::SAFEGUARDS, QUEUES).await?;
+    }
     ask_bus(&frontend, &namespace, Request::Pause { function_id, reason, allows_queues }).await?;
     Ok(own::PauseFunctionResponse {})
 }
@@ -29,7 +31,7 @@ pub(crate) async fn resume(
     check_registered(&frontend, &namespace, &request.function_id).await?;
     let catalog = frontend.node.functions.apps.catalogs.of(namespace.id);
     if catalog.function(&request.function_id).is_some_and(|function| function.is_singleton()) {
-        check_queues(&frontend)?;
+        frontend.node.levels.require(level::SAFEGUARDS, QUEUES).await?;
     }
     ask_bus(&frontend, &namespace, Request::Resume { function_id: request.function_id }).await?;
     Ok(own::ResumeFunctionResponse {})

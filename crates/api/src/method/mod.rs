@@ -11,7 +11,6 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use engine::Namespace;
-use futures_util::future::BoxFuture;
 use node::registry::namespaces::Entry;
 use pin_project_lite::pin_project;
 use proto::{HasTaskToken, Request};
@@ -26,7 +25,7 @@ use super::Frontend;
 use super::about::About;
 use super::admission::{Admitted, In};
 use super::audit::describer;
-use super::call::{Call, Metadata};
+use super::call::{Answering, Call, Metadata};
 use super::levels;
 use super::quota::{CallCost, Counts};
 use super::rule::{Access, Rule, Scope};
@@ -41,7 +40,7 @@ pub(crate) struct Admission {
     pub audit: Option<Arc<PendingEntry>>,
     /// What it needs of the quotas, if one may refuse it.
     pub cost: Option<Box<CallCost>>,
-    pub(crate) answering: BoxFuture<'static, Result<Bytes, WireError>>,
+    pub(crate) answering: Answering,
 }
 
 /// Decodes a request, admits its call, and begins to answer it.
@@ -118,13 +117,13 @@ where
         let about = about(&request);
         let rule = if is_of_sdk(&request) { Rule { access: Access::Worker, ..rule } } else { rule };
         let entry = frontend.admit(&metadata, rule, named, &about)?;
-        levels::admit(&frontend.node.levels, rule, &request)?;
+        let note = levels::admit(&frontend.node.levels, rule, &request)?;
         let audit =
             frontend.pending_entry(describer, &request, &metadata, entry.as_deref(), &about);
         let cost = frontend.cost(counts, &request, &metadata, entry.as_deref(), &about);
         let namespace = N::of(entry.as_ref())?;
         let call = Call { frontend: frontend.clone(), request, metadata, namespace };
-        Ok(Admission { entry, audit, cost, answering: Framed::boxed(handle(call)) })
+        Ok(Admission { entry, audit, cost, answering: note.before(Framed::boxed(handle(call))) })
     });
     Method::new(R::SERVICE, rule, handler)
 }
@@ -145,7 +144,7 @@ where
         let id = read.as_ref().map(|(_, id)| *id).map_err(Clone::clone);
         let about = read.as_ref().map_or(About::Nothing, |(token, _)| token.about());
         let entry = frontend.admit(&metadata, rule, In::Token(request.namespace(), id), &about)?;
-        levels::admit(&frontend.node.levels, rule, &request)?;
+        let note = levels::admit(&frontend.node.levels, rule, &request)?;
         let namespace = Arc::<Namespace>::of(entry.as_ref())?;
         let call = Call { frontend: frontend.clone(), request, metadata, namespace };
         let (token, _) = read?;
@@ -155,7 +154,7 @@ where
                     WireError::not_found("the task has expired, or its caller's node has stopped");
                 Box::pin(std::future::ready(Err(gone.redirect(Redirect::Node(node)))))
             }
-            None => Framed::boxed(handle(call, token)),
+            None => note.before(Framed::boxed(handle(call, token))),
         };
         Ok(Admission { entry, audit: None, cost: None, answering })
     });
@@ -176,7 +175,7 @@ impl<A: Encode, F> Framed<F>
 where
     F: Future<Output = Result<A, WireError>> + Send + 'static,
 {
-    fn boxed(handling: F) -> BoxFuture<'static, Result<Bytes, WireError>> {
+    fn boxed(handling: F) -> Answering {
         Box::pin(Self { handling })
     }
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use base::fair_semaphore::Permit;
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use node::peers::Peers;
 use node::registry::namespaces::Entry;
 use rpc::error::{CallError, WireError};
@@ -17,7 +16,7 @@ use super::{Admission, Method, Requests};
 use crate::Frontend;
 use crate::about::About;
 use crate::audit::{audited, source_of};
-use crate::call::Metadata;
+use crate::call::{Answering, Metadata};
 use crate::forward::{Forwardable, Forwarding};
 use crate::quota::{CallCost, Counts};
 use crate::rule::{Access, Rule};
@@ -40,8 +39,6 @@ const FILL_HISTORIES: [&str; 12] = [
     "RecordActivityTaskHeartbeat",
     "RecordActivityTaskHeartbeatById",
 ];
-
-type Answering = BoxFuture<'static, Result<Bytes, WireError>>;
 
 /// A framed answer, and the namespace that the call was for.
 pub(crate) struct Answer {

@@ -31,7 +31,7 @@ impl Wanted<'_> {
             );
             return Ok(());
         }
-        frontend.node.levels.require(level::COLD, "archives")?;
+        frontend.node.levels.require(level::COLD, "archives").await?;
         match frontend.node.store.packs() {
             Some(packs) => Ok(packs.prepare().await?),
             None => Err(WireError::failed_precondition("this store cannot have archives")),

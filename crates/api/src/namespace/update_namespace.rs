@@ -43,7 +43,8 @@ pub(crate) async fn handle(
             frontend
                 .node
                 .levels
-                .require(level::SAFEGUARDS, "grace period for the end of archival")?;
+                .require(level::SAFEGUARDS, "grace period for the end of archival")
+                .await?;
         }
     }
     let change = frontend.namespaces.change(name, |record| {

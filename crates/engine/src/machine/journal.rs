@@ -117,8 +117,10 @@ pub(crate) fn level_of(record: &Bytes) -> u32 {
         #[prost(uint32, tag = "3")]
         level: u32,
     }
-    // The caller has just encoded the record.
-    Level::decode(record.clone()).map_or(u32::MAX, |record| record.level)
+    match Level::decode(record.clone()) {
+        Ok(record) => record.level,
+        Err(error) => unreachable!("a step has made a record that does not decode: {error}"),
+    }
 }
 
 /// A state that is a fold of changes.

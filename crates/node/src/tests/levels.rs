@@ -1,5 +1,7 @@
 //! A node writes nothing that another one would not understand, and uses nothing that it does not understand itself.
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use engine::execution::Kind;
@@ -9,7 +11,7 @@ use engine::workflows::schedule::{Input, workflow_id};
 use proto::steadfast::api::v1::{ChangeRecurringWorkRequest, RecurringAction};
 use proto::temporal::api::enums::v1::ScheduleOverlapPolicy as Overlap;
 use store::{Batch, ExecutionKey, NewRecord, Write};
-use test_stores::Folder;
+use test_stores::{FaultyStore, Folder};
 
 use super::env::TestEnv;
 use super::schedules::create;
@@ -54,6 +56,22 @@ async fn a_change_waits_for_the_last_older_node_and_then_leaves_a_note() {
     let note = (format!("{NOTES}{}", level::RECURRING), level::VERSION.into());
     assert_eq!(env.store.meta_scan(NOTES).await.unwrap(), [note]);
     assert_eq!(check_store(&*env.store).await, Ok(Ok(())));
+}
+
+#[tokio::test]
+async fn a_change_fails_with_its_note() {
+    let store = Arc::new(FaultyStore::default());
+    let env = TestEnv::over(store.clone()).await;
+    create(&env, Duration::from_secs(3600), Overlap::Skip).await;
+    let before = snapshot_of_schedule(&env).await;
+
+    store.full.store(true, Ordering::SeqCst);
+    set_grace_period(&env).await.unwrap_err();
+    store.full.store(false, Ordering::SeqCst);
+    assert_eq!(snapshot_of_schedule(&env).await, before);
+
+    set_grace_period(&env).await.unwrap();
+    assert_eq!(env.store.meta_scan(NOTES).await.unwrap().len(), 1);
 }
 
 #[tokio::test]

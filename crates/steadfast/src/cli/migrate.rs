@@ -4,11 +4,13 @@ use cassandra::{CassandraAddress, FORMAT, Keyspace};
 use engine::values::level;
 use node::peers::Contact;
 use store::{Member, Migration, PostgresAddress, PostgresError, PostgresStore};
+use transfer::newer_data;
 
 use super::context::remark;
 use super::error::{CommandError, Result};
 use crate::config::{FlagError, Migrate};
 use crate::error::ProcessError;
+use crate::storage::refused_as_newer;
 
 /// Returns one line that says what has changed, and one more if something is left to do.
 pub(super) async fn migrate(flags: &Migrate) -> Result<String> {
@@ -19,6 +21,7 @@ pub(super) async fn migrate(flags: &Migrate) -> Result<String> {
     let address = flags.store.postgres()?.ok_or(CommandError::Usage(missing))?;
     let needs_pack_index = !flags.buckets.urls()?.is_empty();
     let failed = |cause| ProcessError::Postgres { address: address.to_string(), cause };
+    newer_data::check_postgres(&address).await.map_err(refused_as_newer(&address))?;
     let mut migration = PostgresStore::migrate(&address).await.map_err(failed)?;
     let mut left = String::new();
     if needs_pack_index {

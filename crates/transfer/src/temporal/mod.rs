@@ -47,6 +47,8 @@ pub fn import<'a>(
             is_unfinished(target, place).await?;
             let namespaces = namespace::register(target, &wanted).await?;
             target.begin(OF_TEMPORAL).await?;
+            // Its records pass no shard, which would note their levels.
+            node::levels::write_note(&*target.store, engine::values::level::OWN).await?;
             let unserved = target.store.meta_get(UNSERVED).await?;
             let unserved =
                 unserved.unwrap_or_else(|| Bytes::copy_from_slice(Uuid::new_v4().as_bytes()));

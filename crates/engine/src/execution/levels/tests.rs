@@ -10,7 +10,7 @@ use super::*;
 use crate::execution::{Execution, JournalError, Kind, StartInput, start};
 use crate::machine;
 use crate::tests::world::{START, TestEnv};
-use crate::values::formats::{UNMARKED, batch, schedule};
+use crate::values::formats::{OF_LEVEL_0, UNMARKED, batch, schedule};
 use crate::values::ids::Now;
 use crate::values::level::Marks;
 use crate::values::time::Timestamp;
@@ -28,6 +28,7 @@ fn each_field_of_a_journal_is_ignorable_or_has_a_level() {
     let new = Vec::from_iter(unmarked.difference(&old));
     assert!(new.is_empty(), "mark {new:?} (docs/internals/stored-formats.md#levels)");
     assert_eq!(old, unmarked, "the list names a field that has a mark or is gone");
+    assert_eq!(OF_LEVEL_0, 100, "no released server knows a new change, so it cannot have level 0");
 }
 
 #[test]

@@ -42,6 +42,8 @@ pub(crate) struct Pipeline {
     writes: Vec<Write>,
     /// The audit entries of these writes.
     audit: Vec<AuditEntry>,
+    /// The notes that must be durable before the store gets these writes.
+    notes: Vec<StoreFuture<()>>,
     /// The context of the call that the shard carries out now. The next writes belong to that call.
     pub(crate) context: CallContext,
     spans: CommitSpans,
@@ -118,6 +120,7 @@ impl Pipeline {
             next: 1,
             writes: Vec::new(),
             audit: Vec::new(),
+            notes: Vec::new(),
             context: CallContext::default(),
             spans: CommitSpans::default(),
             releases: Vec::new(),
@@ -192,6 +195,11 @@ impl Pipeline {
         self.next
     }
 
+    /// Keeps the next batch from the store until the note is durable. If the note fails, so does the batch.
+    pub(crate) fn await_note(&mut self, note: StoreFuture<()>) {
+        self.notes.push(note);
+    }
+
     /// Says that the next batch has a write of an earlier call.
     pub(crate) fn add_context(&mut self, context: CallContext) {
         context.trace.inspect(|call| self.spans.add(call));
@@ -225,8 +233,11 @@ impl Pipeline {
         None
     }
 
-    /// Gives the next batch to the store, unless it is empty.
+    /// Gives the next batch to the store, unless it is empty or waits for a note.
     pub(crate) fn flush(&mut self, store: &dyn Store, clock: &dyn Clock) {
+        if !self.notes.is_empty() {
+            return;
+        }
         if self.writes.is_empty() {
             debug_assert!(
                 self.audit.is_empty(),
@@ -254,7 +265,7 @@ impl Pipeline {
         self.next += 1;
     }
 
-    /// Waits for the oldest batch, or for the end of a rest. Returns what waited for it.
+    /// Waits for the oldest batch, for a note, or for the end of a rest. Returns what waited for it.
     pub(crate) fn poll_durable(
         &mut self,
         context: &mut Context<'_>,
@@ -263,8 +274,7 @@ impl Pipeline {
             return Poll::Ready(Ok(Vec::new()));
         }
         let Some(oldest) = self.flying.front_mut() else {
-            // The shard asks again after it has flushed.
-            return Poll::Pending;
+            return self.poll_note(context).map_ok(|()| Vec::new());
         };
         let outcome = ready!(oldest.commit.as_mut().poll(context));
         let is_unavailable = matches!(outcome, Err(StoreError::Unavailable { .. }));
@@ -279,11 +289,20 @@ impl Pipeline {
         Poll::Ready(Ok(releases))
     }
 
+    fn poll_note(&mut self, context: &mut Context<'_>) -> Poll<Result<(), StoreError>> {
+        // The shard asks again after it has flushed.
+        let Some(note) = self.notes.last_mut() else { return Poll::Pending };
+        let outcome = ready!(note.as_mut().poll(context));
+        self.notes.pop();
+        Poll::Ready(outcome)
+    }
+
     /// Drops everything that is not durable. Returns what waited for it. The store refuses all batches in flight, so the shard
     /// must open a new epoch.
     pub(crate) fn abort(&mut self) -> Vec<Release> {
         self.writes.clear();
         self.audit.clear();
+        self.notes.clear();
         self.spans = CommitSpans::default();
         self.pending = Totals::default();
         self.gathered = Totals::default();

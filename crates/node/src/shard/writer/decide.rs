@@ -1,4 +1,4 @@
-//! Runs a decision of the engine. Each record of a journal comes from here, so this is where its level is enforced.
+//! Runs a decision of the engine. Each change of a running execution comes from here, so this is where its level is enforced.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -46,7 +46,9 @@ impl Shard {
             }
             return Decided::Refused(refusal);
         }
-        self.levels.note(level);
+        if let Some(note) = self.levels.note(level) {
+            self.pipeline.await_note(note);
+        }
         decided
     }
 

@@ -6,10 +6,10 @@ use cassandra::{CassandraAddress, CassandraError, Keyspace, Tuning};
 use node::cluster::problems;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use transfer::newer_data;
 
 use super::Finding;
 use crate::config::Dev;
-use crate::newer_data;
 use crate::storage::compare_with_cassandra_clock;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);

@@ -13,13 +13,13 @@ mod rules;
 use std::fmt::Write;
 
 use node::levels::NewerData;
+use transfer::newer_data;
 use ui::Runbook;
 
 use super::json::{document, given, object};
 use super::page::{Style, printable};
 use super::runbook;
 use crate::config::Doctor;
-use crate::newer_data;
 
 /// What a rule says about the facts.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,16 +9,22 @@ use cassandra::Keyspace;
 use node::levels::{NOTES, NewerData, check_notes};
 use store::{PostgresAddress, PostgresStore, SqliteStore};
 
-pub(crate) fn check_file(path: &Path) -> Result<(), NewerData> {
+/// # Errors
+/// The store has data of a higher level.
+pub fn check_file(path: &Path) -> Result<(), NewerData> {
     let file = SqliteStore::examine(path).ok().flatten();
     check(file.and_then(|file| file.meta_scan(NOTES).ok()))
 }
 
-pub(crate) async fn check_postgres(address: &PostgresAddress) -> Result<(), NewerData> {
+/// # Errors
+/// As [`check_file`].
+pub async fn check_postgres(address: &PostgresAddress) -> Result<(), NewerData> {
     check(PostgresStore::notes(address, NOTES).await.ok())
 }
 
-pub(crate) async fn check_keyspace(keyspace: &Keyspace) -> Result<(), NewerData> {
+/// # Errors
+/// As [`check_file`].
+pub async fn check_keyspace(keyspace: &Keyspace) -> Result<(), NewerData> {
     check(keyspace.notes(NOTES).await.ok())
 }
 
