@@ -16,6 +16,7 @@ implementable! {
     }
     provides {
         fn read(&self) -> SteadyTime;
+        fn before_jump(&self) -> Option<SteadyTime>;
         fn commits(&self, store: &dyn Store);
         fn turned(&self, shard: u32, waits: &mut dyn FnMut() -> Waits);
     }

@@ -64,6 +64,7 @@ implements! {
 
 implements! { SiteGate: Send, Sync }
 const _: fn(&PostgresAddress, SiteName, Option<&PostgresAddress>) -> SiteGate = SiteGate::new;
+const _: fn(&mut SiteGate, &str) = SiteGate::announce;
 
 fn site_gate_check(this: &mut SiteGate) -> impl Future<Output = Result<(), Wait>> + Send {
     SiteGate::check(this)
@@ -200,6 +201,7 @@ implements! { PostgresSetup: Debug, Clone, Default, PartialEq, Eq, Send, Sync }
 implements! { PostgresStore: Membership, Store, Send, Sync }
 const _: fn(&PostgresStore) -> Durability = PostgresStore::durability;
 const _: fn(&PostgresStore) -> bool = PostgresStore::is_new;
+const _: fn(&PostgresAddress) -> bool = PostgresStore::awaits_host;
 const _: fn(&PostgresStore) -> BoxFuture<Ended> = PostgresStore::ended;
 const _: fn(&PostgresStore) -> BoxFuture<Stopped> = PostgresStore::stopped;
 const _: fn(&PostgresStore) -> BoxFuture<Wait> = PostgresStore::handed_over;

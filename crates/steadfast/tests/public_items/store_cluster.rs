@@ -60,6 +60,8 @@ implementable! {
         fn holds_lease(&self) -> bool;
         fn heartbeat(&self) -> StoreFuture<()>;
         fn sites(&self) -> Option<Report>;
+        fn old_primary(&self) -> Option<String>;
+        fn commits_lost_at(&self) -> Option<i64>;
     }
 }
 trait_object! { Membership: Send, Sync }

@@ -10,6 +10,7 @@ use steadfast::store::packs::{
     Pointer, Recall,
 };
 use steadfast::store::{ExecutionKey, Row, StoreFuture};
+use store::packs::Identity;
 use uuid::Uuid;
 
 all_fields! { Pointer { pack: Uuid, body: Bytes } }
@@ -90,5 +91,11 @@ implementable! {
         fn cut(&self, pack: Pack, cuts: Vec<Cut>) -> StoreFuture<Option<Vec<bool>>>;
         fn recall(&self, recalls: Vec<Recall>) -> StoreFuture<Vec<bool>>;
     }
+    provides {
+        fn identity(&self) -> StoreFuture<Identity>;
+    }
 }
 trait_object! { Packs: Send, Sync }
+
+some_fields! { Identity { address: String, object: u64, origin: Option<u64>, started: Option<u64>, switches: u64 } }
+implements! { Identity: Debug, Clone, PartialEq, Eq, Default, Send, Sync }
