@@ -8,7 +8,7 @@ import pytest
 from cassandra_ring import Ring
 
 HERE = Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "operations"))
+sys.path.extend(str(HERE.parent / folder) for folder in ("operations", "promises"))
 
 
 def pytest_itemcollected(item):

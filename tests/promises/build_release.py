@@ -27,7 +27,9 @@ def _build(commit: str, program: Path) -> None:
     with tempfile.TemporaryDirectory(dir=program.parent) as source:
         subprocess.run(["tar", "-xf", "-"], cwd=source, input=archive.stdout, check=True)
         # In the folder of CARGO_TARGET_DIR, the build would replace today's program.
-        subprocess.run(["cargo", "build", "--locked", "--package", "steadfast", "--target-dir", "target"], cwd=source, check=True)
+        build = ["cargo", "build", "--locked", "--package", "steadfast", "--target-dir", "target"]
+        features = ["--features", "cassandra"] if Path(source, "crates/cassandra").exists() else []
+        subprocess.run([*build, *features], cwd=source, check=True)
         # With CARGO_BUILD_TARGET, the path also has the platform.
         [built] = Path(source, "target").glob("**/debug/steadfast")
         built.rename(program)

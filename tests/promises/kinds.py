@@ -190,6 +190,38 @@ class Schedules(Kind):
             self.call("DescribeSchedule", schedule_id="deleted")
 
 
+class Recurring(Kind):
+    """A paused cron workflow whose run timeout would have passed, and a schedule with a grace period."""
+
+    CRON = {"kind": "RECURRING_KIND_CRON_WORKFLOW", "id": "paused-cron"}  # noqa: RUF012
+    SCHEDULE = {"kind": "RECURRING_KIND_SCHEDULE", "id": "open"}  # noqa: RUF012
+
+    def change(self, key, action, **fields):
+        self.api("recurring-work/change", {"key": key, "action": f"RECURRING_ACTION_{action}", **fields})
+
+    def work(self, key):
+        return self.api("recurring-work/describe", **{f"key.{name}": value for name, value in key.items()})["work"]
+
+    def write(self):
+        self.scene("paused-cron").start(cron_schedule="@every 1m", workflow_run_timeout=seconds(30))
+        self.change(self.CRON, "PAUSE", reason="holidays")
+        self.change(self.SCHEDULE, "SET_GRACE_PERIOD", gracePeriod="4321s")
+
+    def read(self):
+        cron, grace = self.work(self.CRON), self.work(self.SCHEDULE)["health"]["gracePeriod"]
+        return {"state": cron["state"], "history": self.history("paused-cron"), "grace": grace}
+
+    def finish(self):
+        scene = self.scene("paused-cron")
+        held = scene.describe().workflow_execution_info.execution.run_id
+        self.change(self.CRON, "RESUME")
+        # If its due time has passed during the pause, the run has begun already.
+        run_now = {"key": self.CRON, "action": "RECURRING_ACTION_RUN"}
+        reply = request("POST", "/api/v1/namespaces/default/recurring-work/change", run_now, address=self.server.http_address)
+        assert reply.status == 200 or f"The run {held} is still open" in reply.text, reply.text
+        assert scene.poll().workflow_execution.run_id == held
+
+
 class NexusOperations(Kind):
     def write(self):
         endpoint = nexus.endpoint(self.scene("handler"))
@@ -478,7 +510,7 @@ class Audit(Kind):
 KINDS = {
     kind.__name__: kind
     for kind in (
-        *(Namespace, Archives, Workflows, Activities, Schedules, NexusOperations, Jobs, LimitRules, Functions),
+        *(Namespace, Archives, Workflows, Activities, Schedules, Recurring, NexusOperations, Jobs, LimitRules, Functions),
         *(Streams, LargePayloads, Batches, Signals, Audit),
     )
 }

@@ -1,18 +1,24 @@
 """Unpacks a fixture, and starts a server on its data."""
 
+import json
 import subprocess
 import tarfile
 from contextlib import contextmanager
 from pathlib import Path
 
 import cold
+from cassandra_rows import insert_rows
 from client import eventually
 from http_api import request
+from kinds import KINDS
 from own_server import Server, binary
 from postgres import program
 
 FIXTURES = Path(__file__).resolve().parent / "fixtures"
 DATABASE, DUMP, EXPORT, ANSWERS, BUCKET = "steadfast.db", "dump.sql", "steadfast.export", "answers.json", "bucket"
+ROWS = "rows.json"
+# tests/cassandra opens these.
+ON_CASSANDRA = ["cassandra-1-b91c58c1"]
 AUDIT = ("--audit", "--audit-retention", "36500d")
 SITE = ("--site", "east")
 
@@ -36,6 +42,9 @@ def load(folder, url=None):
         steadfast("migrate", *store)
         if "COPY steadfast.site " in (folder / DUMP).read_text():
             store += SITE
+    if (folder / ROWS).exists():
+        steadfast("migrate", *store)
+        insert_rows(url, json.loads((folder / ROWS).read_text()))
     if (folder / EXPORT).exists():
         steadfast("import", folder / EXPORT, *store)
     return store + (cold.cold_flags(folder / BUCKET) if (folder / BUCKET).exists() else [])
@@ -54,6 +63,19 @@ def without_new_fields(answer, released):
     if isinstance(answer, list) and isinstance(released, list) and len(answer) == len(released):
         return [without_new_fields(*pair) for pair in zip(answer, released, strict=True)]
     return answer
+
+
+def assert_whole(server, folder):
+    """The server has the data of the fixture in this folder. It must answer as the released program did, and let all open work end."""
+    released = json.loads((folder / ANSWERS).read_text())
+    kinds = {name: KINDS[name](server) for name in released}
+    for name, kind in kinds.items():
+        assert without_new_fields(kind.read(), released[name]) == released[name], name
+    # A bucket knows its database, and a restored dump is another one.
+    if (folder / BUCKET / "owner").exists():
+        steadfast("cold", "adopt", "--yes", "--address", server.address)
+    for kind in kinds.values():
+        kind.finish()
 
 
 @contextmanager

@@ -8,7 +8,7 @@ import commands
 import pytest
 from build_release import released_program
 from client import PATIENCE, values_of
-from kinds import Activities, Jobs, LargePayloads, Namespace, Streams, Workflows
+from kinds import KINDS, Archives, Audit, Recurring, Workflows
 from members import patiently
 from own_server import binary
 from stores import serving, steadfast, stop, without_new_fields
@@ -17,12 +17,17 @@ from test_formats import LARGE, File, Schema, create_stream, served_by, start_la
 # The timeout leaves out the fixtures, which may have to build a program.
 pytestmark = [pytest.mark.nightly, pytest.mark.timeout(300, func_only=True)]
 
-WORK = (Namespace, Workflows, Activities, Jobs, Streams, LargePayloads)
+# For each release, the work that it has. Archives and the audit log need flags, and are no executions.
+WORK = {
+    commit: [kind for kind in KINDS.values() if kind not in (Archives, Audit, *lacking)]
+    for commit, lacking in [("c2c4fa9a", [Recurring]), ("b91c58c1", [])]
+}
 
 
 class Release:
     def __init__(self, commit):
         self.program = str(released_program(commit))
+        self.work = WORK.get(commit)
 
     def call(self, start):
         """Calls a function that starts a server, with the released program."""
@@ -41,22 +46,22 @@ def before_streams():
     return Release("30b8f571")
 
 
-@pytest.fixture
-def latest():
-    return Release("c2c4fa9a")
+@pytest.fixture(params=WORK)
+def release(request):
+    return Release(request.param)
 
 
-def write(server):
-    for kind in WORK:
+def write(server, release):
+    for kind in release.work:
         kind(server).write()
 
 
-def read(server):
-    return [kind(server).read() for kind in WORK]
+def read(server, release):
+    return {kind.__name__: kind(server).read() for kind in release.work}
 
 
-def finish(server):
-    for kind in WORK:
+def finish(server, release):
+    for kind in release.work:
         kind(server).finish()
 
 
@@ -111,48 +116,48 @@ def test_a_rolling_upgrade_writes_no_stream_and_no_chunk_until_the_old_node_is_g
 
 
 @pytest.mark.parametrize("kind", ["sqlite", "postgres"])
-def test_the_latest_release_ends_the_work_of_todays_program(kind, latest, postgres, tmp_path):
+def test_a_release_ends_the_work_of_todays_program(kind, release, postgres, tmp_path):
     store = File(tmp_path / "a.db") if kind == "sqlite" else Schema(postgres)
     flags = [*store.flags, *cold.cold_flags(tmp_path / "bucket")]
     with serving(*flags) as server:
-        write(server)
+        write(server, release)
         closed = server.client("CountWorkflowExecutions", query="ExecutionStatus != 'Running'").count
         patiently(lambda: cold.cold_runs(store.place) >= closed)
-        answers = read(server)
+        answers = read(server, release)
         stop(server)
 
     def finish_the_work():
         with serving(*flags) as server:
-            released = read(server)
+            released = read(server, release)
             assert without_new_fields(answers, released) == released
-            finish(server)
+            finish(server, release)
 
-    latest.call(finish_the_work)
+    release.call(finish_the_work)
 
 
-def test_work_outlasts_a_rolling_upgrade_from_the_latest_release_and_its_rollback(cluster, latest):
-    nodes = latest.call(lambda: cluster.start(2))
-    write(served_by(nodes[0]))
-    released = read(served_by(nodes[0]))
+def test_work_outlasts_a_rolling_upgrade_from_a_release_and_its_rollback(cluster, release):
+    nodes = release.call(lambda: cluster.start(2))
+    write(served_by(nodes[0]), release)
+    released = read(served_by(nodes[0]), release)
     # There are enough of them to lie in the shards of both nodes.
     ids = [f"large-{number}" for number in range(8)]
     for workflow_id in ids:
         start_large(served_by(nodes[0]), workflow_id)
 
     sent = []
-    for program in (binary(), latest.program):
+    for program in (binary(), release.program):
         for replaced in nodes:
             replaced.command[0] = program
             replaced.restart(signal.SIGTERM)
             cluster.await_shares(32, 32)
             for server in map(served_by, nodes):
-                assert without_new_fields(read(server), released) == released
+                assert without_new_fields(read(server, release), released) == released
                 sent.append([len(sent), LARGE])
                 for workflow_id in ids:
                     Workflows(server).scene(workflow_id).signal("count", *sent[-1], request_id=f"signal-{len(sent)}")
 
     server = served_by(nodes[1])
-    finish(server)
+    finish(server, release)
     for workflow_id in ids:
         scene = Workflows(server).scene(workflow_id)
         scene.step(commands.complete())

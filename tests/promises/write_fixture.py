@@ -14,6 +14,8 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 
 import cold
+from cassandra_ring import Ring, fresh_keyspace
+from cassandra_rows import select_rows
 from client import eventually
 from kinds import KINDS, Batches
 from postgres import Postgres, program
@@ -25,6 +27,7 @@ from stores import (
     DUMP,
     EXPORT,
     FIXTURES,
+    ROWS,
     SITE,
     load,
     serving,
@@ -94,6 +97,13 @@ def write_postgres(folder, kinds, flags, url, has_site):
     return int(re.search(r"COPY steadfast\.steadfast .*\n(\d+)", dump)[1])
 
 
+def write_cassandra(folder, kinds, flags, url):
+    steadfast("migrate", "--store", url)
+    fill(["--store", url], kinds, flags, is_killed=True)
+    (folder / ROWS).write_text(anonymous(json.dumps(select_rows(url))))
+    return 1
+
+
 def answers_about(folder, kinds, flags, url):
     with tempfile.TemporaryDirectory() as scratch:
         copy = shutil.copytree(folder, Path(scratch) / "copy")
@@ -113,7 +123,7 @@ def pack(folder, fixture):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("format", choices=["sqlite", "postgres", "export"])
+    parser.add_argument("format", choices=["sqlite", "postgres", "cassandra", "export"])
     parser.add_argument("commit", help="the commit of the program")
     parser.add_argument("--without", nargs="+", default=[], choices=KINDS, help="what the program or the format does not have")
     parser.add_argument("--cold", action="store_true", help="move the closed runs to a bucket, which the fixture includes")
@@ -133,6 +143,10 @@ def main():
             stack.callback(postgres.stop)
             version = write_postgres(folder, kinds, writing, postgres.url(postgres.create_database()), arguments.site)
             url = postgres.url(postgres.create_database())
+        elif arguments.format == "cassandra":
+            hosts = stack.enter_context(Ring()).addresses()
+            version = write_cassandra(folder, kinds, writing, f"cassandra://{hosts}/{fresh_keyspace()}")
+            url = f"cassandra://{hosts}/{fresh_keyspace()}"
         else:
             version = {"sqlite": write_sqlite, "export": write_export}[arguments.format](folder, kinds, writing)
         (folder / ANSWERS).write_text(json.dumps(answers_about(folder, kinds, flags, url), indent=1))
