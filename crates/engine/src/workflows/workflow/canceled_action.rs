@@ -1,7 +1,7 @@
 //! A schedule waits for the end of its action's whole chain. So its cancel request, unlike a client's, stays in the [`Watcher`] that
 //! each run hands to the next one.
 
-use super::client::request_cancel;
+use super::cancel_event;
 use super::input::RequestCancel;
 use super::state::State;
 use super::step::Step;
@@ -34,7 +34,7 @@ pub(crate) fn repeat_cancel(step: &mut Step<'_>) {
         identity: request.identity.clone(),
         ..RequestCancel::default()
     };
-    request_cancel::write_event(step, request, None);
+    cancel_event::write(step, request, None);
 }
 
 /// The watcher of the run that a reset of `base` opens. A request holds only as long as its chain is open.

@@ -14,13 +14,12 @@ use proto::temporal::api::history::v1::WorkflowExecutionStartedEventAttributes;
 use proto::temporal::api::workflow::v1::ResetPoints;
 use uuid::Uuid;
 
-use super::client::request_cancel;
 use super::cron::carry_over;
 use super::input::RequestCancel;
 use super::open::Opening;
 use super::record::TakenUpdate;
 use super::step::Step;
-use super::{canceled_action, open, taken_requests, time_skipping, versioning};
+use super::{cancel_event, canceled_action, open, taken_requests, time_skipping, versioning};
 use crate::machine::Inherited;
 use crate::machine::failure::SERVER_IDENTITY;
 use crate::values::cron::Cron;
@@ -344,7 +343,7 @@ fn repeat_unanswered_cancel(step: &mut Step<'_>) {
         identity: SERVER_IDENTITY.to_owned(),
         ..RequestCancel::default()
     };
-    request_cancel::write_event(step, request, None);
+    cancel_event::write(step, request, None);
     if step.state.core.workflow_task.is_none() {
         step.schedule_workflow_task();
     }

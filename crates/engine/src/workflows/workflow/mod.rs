@@ -8,6 +8,7 @@
 
 mod activity_token;
 pub(crate) mod attempts;
+mod cancel_event;
 mod canceled_action;
 mod cause;
 pub(crate) mod chain;

@@ -2,16 +2,16 @@
 //! one for a closed run, succeed without effect.
 
 use proto::temporal::api::common::v1::WorkflowExecution;
-use proto::temporal::api::history::v1::WorkflowExecutionCancelRequestedEventAttributes;
 use sdk_failures::small::Fault;
 
 use super::terminate::check_chain;
 use crate::machine::Reply;
 use crate::values::ids::EventId;
 use crate::values::rejection::Rejection;
+use crate::workflows::workflow::cancel_event;
 use crate::workflows::workflow::input::RequestCancel;
 use crate::workflows::workflow::state::{FirstTask, State, TaskFailures};
-use crate::workflows::workflow::step::{Extras, Step};
+use crate::workflows::workflow::step::Step;
 
 pub(crate) fn request_cancel(
     step: &mut Step<'_>,
@@ -30,7 +30,7 @@ pub(crate) fn record(
     request: RequestCancel,
     from: Option<(EventId, WorkflowExecution)>,
 ) {
-    write_event(step, request, from);
+    cancel_event::write(step, request, from);
     if is_held_at_history_limit(step.state) {
         step.state.volatile.failures = TaskFailures::default();
         step.offer_workflow_task_again();
@@ -40,24 +40,6 @@ pub(crate) fn record(
     } else {
         step.ensure_workflow_task();
     }
-}
-
-/// Writes the request into the history, and leaves the workflow task to the caller.
-pub(crate) fn write_event(
-    step: &mut Step<'_>,
-    request: RequestCancel,
-    from: Option<(EventId, WorkflowExecution)>,
-) {
-    let (initiated, execution) = from.map_or((0, None), |(id, execution)| (id, Some(execution)));
-    step.external(
-        WorkflowExecutionCancelRequestedEventAttributes {
-            cause: request.reason,
-            external_initiated_event_id: initiated,
-            external_workflow_execution: execution,
-            identity: request.identity,
-        },
-        Extras { links: request.links, ..Extras::default() },
-    );
 }
 
 /// The small SDK fails the tasks of such a run until it is canceled. Its clean-up need not wait for
