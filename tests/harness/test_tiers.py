@@ -43,9 +43,11 @@ def arguments_after(program, commands):
     return [words[words.index(program) + 1 :] for words in commands if program in words]
 
 
-def collected(arguments):
-    output = output_of(sys.executable, "-m", "pytest", *arguments, "--collect-only", "--verbosity=-1", "-p", "no:cacheprovider")
-    return {line for line in output.splitlines() if "::" in line}
+def collected(*runs):
+    """The cases of these runs of pytest. They share a process, because imports take most of the time."""
+    runs = [[*arguments, "--collect-only", "--verbosity=-1", "-p", "no:cacheprovider"] for arguments in runs]
+    script = f"import pytest\nfor arguments in {runs!r}: assert pytest.main(arguments) == 0"
+    return {line for line in output_of(sys.executable, "-c", script).splitlines() if "::" in line}
 
 
 def test_pytest_finds_each_python_file_with_tests(commands):
@@ -56,7 +58,7 @@ def test_pytest_finds_each_python_file_with_tests(commands):
     assert with_tests - found == set()
 
 
-# It starts pytest for each suite.
+# It starts pytest for each folder.
 @pytest.mark.timeout(900)
 def test_the_suites_that_share_a_folder_run_all_its_cases(commands, monkeypatch):
     # A file reads this when it is imported. No test runs here.
@@ -67,8 +69,8 @@ def test_the_suites_that_share_a_folder_run_all_its_cases(commands, monkeypatch)
     divided |= {folder for folder, *_ in runs if any(name.startswith(f"{folder}/") for name in with_nightly)}
     assert divided
     for folder in divided:
-        parts = [collected(arguments) for arguments in runs if arguments[0] == folder]
-        assert collected([folder, "-m", "nightly or not nightly"]).difference(*parts) == set()
+        in_suites = collected(*(arguments for arguments in runs if arguments[0] == folder))
+        assert collected([folder, "-m", "nightly or not nightly"]) - in_suites == set()
 
 
 def test_each_javascript_file_with_tests_is_run(commands):
