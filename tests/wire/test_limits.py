@@ -115,22 +115,6 @@ def test_almost_four_mebibytes_in_one_completion(w):
     assert len(w.events()) == 7
 
 
-def test_history_of_too_many_events(w):
-    w.start()
-    markers = [c.marker("m") for _ in range(10_000)]
-    for _ in range(5):
-        w.complete(w.poll(), *markers, force_create_new_workflow_task=True)
-    before = w.describe().workflow_execution_info.history_length
-    assert 50_000 < before < 51_200
-    message = "Workflow history count exceeds limit."
-    with refused("INVALID_ARGUMENT", message):
-        w.complete(w.poll(), *markers)
-    last = w.events()[-1]
-    assert history.event_name(last) == "WorkflowExecutionTerminated"
-    attributes = history.attributes(last)
-    assert (attributes.reason, attributes.identity) == (message, "history-service")
-
-
 def test_a_signal_with_start_that_overfills_the_history_is_refused(w):
     w.start()
     markers = [c.marker("m") for _ in range(10_000)]

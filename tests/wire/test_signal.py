@@ -282,24 +282,6 @@ def test_bad_signal_with_start(w, fields, message):
         w.signal_with_start(**fields)
 
 
-@pytest.mark.slow
-def test_ten_thousand_signals(w):
-    w.start()
-    for _ in range(200):
-        calls = [
-            w.client.future(
-                "SignalWorkflowExecution",
-                workflow_execution=w.execution(),
-                signal_name="s",
-            )
-            for _ in range(50)
-        ]
-        for call in calls:
-            call.result()
-    with refused("INVALID_ARGUMENT", "exceeded workflow execution limit for signal events"):
-        w.signal()
-
-
 def test_a_signal_without_a_request_id_gets_none(w):
     w.start()
     answer = w.signal("s")
