@@ -395,18 +395,14 @@ def test_doctor_prints_json_only_if_the_command_line_asks(tmp_path):
     assert doctor(STEADFAST_OUTPUT="json").startswith("fix ") and doctor("--config", "steadfast.toml").startswith("fix ")
 
 
-def test_each_short_help_fits_on_a_screen():
-    def helps(*command):
-        text = steadfast(*command, "-h")
-        yield " ".join(command), text
-        for listed in re.findall(r"Commands:\n(.*?)\n\n", text, re.DOTALL):
-            for name in re.findall(r"(?m)^  (\S+)", listed):
-                yield from helps(*command, name)
-
-    texts = dict(helps())
-    assert {"dev", "status", "job retry", "access create-key"} <= texts.keys()
-    assert [name for name, text in texts.items() if len(text.splitlines()) > 35] == []
-    assert "--ui-port" not in texts["doctor"] and "--alert-smtp" in steadfast("dev", "--help")
+def test_the_short_help_lists_the_common_commands_and_flags():
+    """A unit test in `config/short_help.rs` checks the size of each command's help."""
+    for *parent, name in (["dev"], ["status"], ["job"], ["job", "retry"], ["access"], ["access", "create-key"]):
+        text = steadfast(*parent, "-h")
+        assert len(text.splitlines()) <= 35
+        assert name in re.findall(r"(?m)^  (\S+)", re.search(r"(?s)Commands:\n(.*?)\n\n", text)[1])
+    assert len(steadfast("job", "retry", "-h").splitlines()) <= 35
+    assert "--ui-port" not in steadfast("doctor", "-h") and "--alert-smtp" in steadfast("dev", "--help")
 
 
 def test_a_search_refuses_an_invalid_pattern(shell):
