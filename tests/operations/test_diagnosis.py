@@ -269,9 +269,12 @@ def test_an_expected_error_sends_no_alert_and_hides_nothing_else(watched):
 def test_a_flood_of_expected_errors_hides_no_older_error(watched):
     mark_as_expected(watched, {"workType": {"jobQueue": "pay"}, "error": "declined"})
     job_that_fails(watched.server, "pay", "gateway down")
+    # These jobs have failed after the first one, and are more than the thousand of a sample.
+    [first] = jobs(watched.server, "pay", "list", state="failed")["jobs"]
+    declined = {"history": {"state": "failed", "error": "declined", "attemptsMade": 1, "finishedAt": first["finishedAt"] + 1}}
     for _ in range(11):
-        jobs(watched.server, "pay", "addMany", jobs=[{}] * 100)
-    for _ in range(1100):
-        fail_next_job(watched.server, "pay", "declined")
+        jobs(watched.server, "pay", "addMany", jobs=[declined] * 100)
     job_that_fails(watched.server, "pay", "gateway down")
+    sample = jobs(watched.server, "pay", "errors")["failed"]
+    assert [int(it["count"]) for it in sample if it["error"] == "gateway down"] == [1], "the first error is still in the sample"
     assert watched.problem("JOBS_FAILED", 2)["error"] == "gateway down"
