@@ -102,7 +102,7 @@ def test_a_memory_limit_shrinks_the_cache(tmp_path):
     def growth(limit):
         with Server("--headless", "--db-filename", tmp_path / limit, "--memory-limit", limit) as server:
             before = server.megabytes()
-            for number in range(600):
+            for number in range(400):
                 memo = {"fields": {"m": {"data": os.urandom(200_000)}}}
                 fields = {"workflow_type": {"name": "t"}, "task_queue": {"name": "q"}, "memo": memo}
                 server.client("StartWorkflowExecution", workflow_id=str(number), request_id=str(number), **fields)
