@@ -60,7 +60,7 @@ struct Arguments {
     /// Runs only this seed, and prints all that happens.
     #[arg(long, conflicts_with_all = ["seeds", "first"])]
     seed: Option<u64>,
-    /// With --seed: prints only the faults and the problems.
+    /// With --seed: prints only the faults, the changes of members, the problems and the counts.
     #[arg(long, requires = "seed")]
     outline: bool,
     /// Simulates two sites. Even seeds take over with a guard, and odd ones hand over.
@@ -110,11 +110,14 @@ fn run_one(seed: u64, setup: Setup, is_outline: bool) -> bool {
     };
     let lines = trace.lines.iter().filter(|(kind, _)| !is_outline || *kind != Kind::Detail);
     let counts = trace.counts.iter().map(|(name, count)| seeds::count_line(name, *count));
+    let has_passed = trace.lines.iter().all(|(kind, _)| *kind != Kind::Problem);
+    let verdict = format!("seed {seed} has {}", if has_passed { "passed" } else { "failed" });
     let mut out = io::BufWriter::new(io::stdout());
     // The reader may be `head`.
     let _ = lines
         .map(|(_, line)| line.clone())
         .chain(counts)
+        .chain([verdict])
         .try_for_each(|line| writeln!(out, "{line}"));
-    trace.lines.iter().all(|(kind, _)| *kind != Kind::Problem)
+    has_passed
 }
