@@ -364,7 +364,7 @@ pub(super) const SUITES: &[Suite] = &[
     suite("new-seeds/simulation", Nightly, Exclusive, &[LINUX],
         "cargo xtask sim --first $(date +%s) --seeds 5000")
         .after(&SIMULATION)
-        .paths(&[SIMULATOR, "crates/{clock,cold,node,peers} crates/engine/src crates/server/src/{*.rs,cold_store}"]),
+        .paths(&[SIMULATOR, "crates/{clock,cold,node,peers} crates/engine/{proto,src} crates/server/src/{*.rs,cold_store}"]),
     suite("new-seeds/simulation-cassandra", Nightly, Exclusive, &[LINUX],
         "cargo xtask sim --cassandra --first $(date +%s) --seeds 2000")
         .after(&SIMULATION)

@@ -89,7 +89,7 @@ fn no_path_catches_all() {
 fn a_file_chooses_the_suites_for_its_subject() {
     for (file, expected) in [
         ("crates/ui/src/pages/overview.rs", "ui"),
-        ("crates/engine/proto/jobs.proto", "upgrade new-seeds/machines"),
+        ("crates/engine/proto/jobs.proto", "upgrade new-seeds/machines new-seeds/simulation"),
         ("crates/mcp/src/lib.rs", "mcp"),
         (
             "crates/cassandra/src/log.rs",
