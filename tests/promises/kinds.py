@@ -233,9 +233,12 @@ class NexusOperations(Kind):
 
     def work(self, name):
         scene = self.scene("handler")
-        task = nexus.poll(scene)
-        nexus.succeed(scene, task, value_of(task.request.start_operation.payload))
-        outcome = self.call("PollNexusOperationExecution", operation_id=name, wait_stage="NEXUS_OPERATION_WAIT_STAGE_CLOSED")
+        outcome = None
+        # A shard that has moved sends the request again, and only the answer to that one counts.
+        while not (outcome and outcome.HasField("result")):
+            task = nexus.poll(scene)
+            nexus.succeed(scene, task, value_of(task.request.start_operation.payload))
+            outcome = self.call("PollNexusOperationExecution", operation_id=name, wait_stage="NEXUS_OPERATION_WAIT_STAGE_CLOSED")
         assert value_of(outcome.result) == name
 
     def read(self):
