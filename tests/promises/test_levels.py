@@ -1,5 +1,6 @@
 """A server refuses data that it does not fully understand, and leaves it as it is."""
 
+import shutil
 import sqlite3
 import subprocess
 import uuid
@@ -51,6 +52,32 @@ def test_a_file_with_a_higher_level_is_refused_and_stays_unchanged(tmp_path):
     assert REFUSAL in refusal_of_start(*store.flags)
     assert REFUSAL in cold.run("doctor", *ANY_PORTS, *store.flags, code=1)
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == files
+
+
+def test_no_command_checkpoints_the_wal_of_a_newer_version(tmp_path):
+    folder, export = tmp_path / "killed", tmp_path / "export"
+    with serving("--db-filename", str(tmp_path / "a.db")) as server:
+        stop(server)
+    steadfast("export", "--db-filename", tmp_path / "a.db", export)
+    with closing(sqlite3.connect(tmp_path / "a.db")) as database:
+        with database:
+            database.execute(f"INSERT INTO meta (key, value) VALUES ('{HIGHER_NOTE}', x'{NEWER_VERSION.encode().hex()}')")
+        # While a connection is open, the files are as a kill leaves them.
+        folder.mkdir()
+        for path in tmp_path.glob("a.db*"):
+            shutil.copy(path, folder)
+    data = [folder / "a.db", folder / "a.db-wal"]
+    before = [path.read_bytes() for path in data]
+    for command in (["dev", *ANY_PORTS], ["import", export], ["import", "--accept-partial"], ["export", "--undo-move"]):
+        assert REFUSAL in cold.run(*command, "--db-filename", folder / "a.db", code=1)
+    assert [path.read_bytes() for path in data] == before
+
+
+def test_a_backup_with_a_higher_level_is_not_restored(tmp_path):
+    backup, target = tmp_path / "backup", tmp_path / "b.db"
+    steadfast("backup", *with_a_higher_note(tmp_path / "a.db").flags, backup)
+    assert REFUSAL in cold.run("restore", backup, "--db-filename", target, code=1)
+    assert not target.exists()
 
 
 def test_an_export_with_a_higher_level_is_not_imported(tmp_path):

@@ -18,6 +18,7 @@ use super::cold_runs::InBuckets;
 use super::counts::Counts;
 use super::error::MoveError;
 use super::new_file::{NewFile, check_no_part_of_database, is_in_wal_mode};
+use super::newer_data;
 use super::place::size_of_database;
 use super::progress::{Progress, Total, Watched};
 
@@ -114,6 +115,7 @@ pub fn restore(
             "is the database itself; --db-filename names the place to restore it to",
         ));
     }
+    newer_data::check_file(file)?;
     let place = SqliteStore::reserve(database).map_err(|error| match error {
         StoreError::Locked { .. } => MoveError::InUse(database.display().to_string()),
         other => other.into(),

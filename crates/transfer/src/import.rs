@@ -53,6 +53,7 @@ pub fn import<'a>(
         progress.begin("Importing", total);
         let input = BufReader::new(Watched::new(input, move |bytes| progress.reach(bytes)));
         let blocks = read(Reader::new(Box::new(input) as Box<dyn BufRead + Send>)?);
+        place.check_file_level()?;
         if has_leftovers(place).await? {
             place.clear(UNFINISHED).await?;
         }

@@ -6,12 +6,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cassandra::{CassandraAddress, CassandraError, Keyspace, Tuning};
+use node::levels::NewerData;
 use store::packs::{Pack, PackQuery};
 use store::{PostgresAddress, PostgresError, PostgresStore, Sink, SqliteStore, StoreError, View};
 use tokio::time::sleep;
 
 use super::cold_runs::InBuckets;
 use super::error::MoveError;
+use super::newer_data;
 use super::progress::Total;
 
 /// Between two checks of the members of a cluster.
@@ -90,9 +92,18 @@ impl Place {
     /// Returns false if there is no store.
     ///
     /// # Errors
-    /// [`MoveError::InUse`] if a server uses the store.
+    /// A server uses the store, or a newer version has written it.
     pub(crate) async fn check_unused(&self) -> Result<bool, MoveError> {
+        self.check_file_level()?;
         self.dump(&mut |_| ControlFlow::Break(())).await
+    }
+
+    /// Called before the dump that prepares a change, because the dump of a file checkpoints its WAL.
+    pub(crate) fn check_file_level(&self) -> Result<(), NewerData> {
+        match self {
+            Self::File(path) => newer_data::check_file(path),
+            Self::Postgres { .. } | Self::Cassandra { .. } => Ok(()),
+        }
     }
 
     /// What its pack index says. Servers may use the store.

@@ -28,7 +28,8 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    /// Opens or creates the store, and does `work` with it. The caller has seen that no server uses it.
+    /// Opens or creates the store, and does `work` with it. The caller has seen that no server uses it, and has
+    /// checked the level of a file.
     pub(crate) async fn with<T>(
         place: &Place,
         work: impl AsyncFnOnce(&mut Self) -> Result<T, MoveError>,
@@ -110,7 +111,6 @@ async fn open(place: &Place) -> Result<Arc<dyn Store>, MoveError> {
     match place {
         Place::File(path) => {
             check_no_part_of_database(path)?;
-            newer_data::check_file(path)?;
             Ok(Arc::new(SqliteStore::open(path).map_err(place.refused())?))
         }
         Place::Postgres { address, cluster } => {
