@@ -3,6 +3,7 @@
 import commands as c
 import history
 import pytest
+import updates as u
 from client import HOUR, payloads, refused, seconds, values_of
 from deadlines import before_timeout
 from scene import sticky_attributes
@@ -154,6 +155,26 @@ def test_query_through_the_sticky_queue(w):
     assert not task.history.events
     answer(w, task, "sticky")
     assert values_of(waiting.result().query_result) == ["sticky"]
+
+
+@pytest.mark.ours
+@pytest.mark.parametrize("answers_then", [True, False])
+def test_an_update_that_is_skipped_after_a_sticky_query_comes_once_more(w, answers_then):
+    name = stick(w)
+    poll = w.waiting_poll(w.sticky(name))
+    query = w.query_future()
+    answer(w, poll.result(), "sticky")
+    query.result()
+    waiting = u.send(w, "u1")
+    w.complete(w.poll(w.sticky(name)))
+    task = w.poll()
+    assert [message.protocol_instance_id for message in task.messages] == ["u1"]
+    if answers_then:
+        u.complete(w, task, u.accept(task, "u1"), u.respond("u1", 2))
+        assert values_of(waiting.result().outcome.success) == [2]
+    else:
+        w.complete(task)
+        assert waiting.result().outcome.failure.application_failure_info.type == "UnprocessedUpdate"
 
 
 def test_query_falls_back_to_the_normal_queue(w):

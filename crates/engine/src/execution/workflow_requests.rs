@@ -64,6 +64,13 @@ impl Execution {
         query::route(self.whole_workflow()?, reject_condition, deadline, one_waits)
     }
 
+    /// Tells a run where a query has gone.
+    pub fn note_query(&mut self, route: &Route) {
+        if let (Self::Workflow(state), Route::Direct(direct)) = (self, route) {
+            state.volatile.had_sticky_query |= direct.sticky.is_some();
+        }
+    }
+
     /// Whether the next workflow task can include a query.
     pub fn has_task_for_query(&self) -> bool {
         self.workflow().is_some_and(query::goes_with_task)

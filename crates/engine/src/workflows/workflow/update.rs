@@ -19,7 +19,7 @@ use uuid::Uuid;
 
 use super::record::{ChangeKind, UpdateRefused};
 use super::state::State;
-use super::state::update::PendingUpdate;
+use super::state::update::{AdmittedUpdate, PendingUpdate};
 use super::step::Step;
 use crate::machine::UpdateStage;
 use crate::values::ids::EventId;
@@ -179,6 +179,7 @@ pub(crate) fn abort(step: &mut Step<'_>, id: &Arc<str>, why: Rejection) {
 
 /// Rejects the updates that the worker was sent but did not mention: such a worker does not support updates.
 pub(crate) fn reject_unprocessed(step: &mut Step<'_>) {
+    send_again_after_query(step.state);
     let failure = server_failure(
         "Workflow Update is rejected because it wasn't processed by worker. Probably, Workflow Update is not \
          supported by the worker.",
@@ -186,6 +187,21 @@ pub(crate) fn reject_unprocessed(step: &mut Step<'_>) {
     );
     for id in sent_ids(step.state) {
         reject(step, &id, Some(failure.clone()));
+    }
+}
+
+/// A worker that gets a sticky query for a run outside its cache fetches the history. If a workflow task has started meanwhile,
+/// Temporal's Core replays that task for the query, and later completes it without reading its messages. So the silence says
+/// nothing about the worker, and the next task brings these updates again.
+fn send_again_after_query(state: &mut State) {
+    let volatile = &mut state.volatile;
+    let is_unanswered = |update: &AdmittedUpdate| update.sent && update.request.is_some();
+    if !volatile.had_sticky_query || !volatile.admitted.iter().any(is_unanswered) {
+        return;
+    }
+    volatile.had_sticky_query = false;
+    for update in volatile.admitted.iter_mut().filter(|update| is_unanswered(update)) {
+        update.sent = false;
     }
 }
 

@@ -27,7 +27,10 @@ impl Shard {
                 cell.waiting_mut().query = Some(BufferedQuery { id, query, answer });
                 return;
             }
-            Ok(route) => Ok(answer_for(run_id, route)),
+            Ok(route) => {
+                cell.state.note_query(&route);
+                Ok(answer_for(run_id, route))
+            }
             Err(rejection) => Err(CallError::Rejected(rejection)),
         };
         let commit = cell.last_commit;

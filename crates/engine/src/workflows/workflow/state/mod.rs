@@ -323,6 +323,8 @@ pub struct Start {
 pub struct Volatile {
     /// Buffered events have prevented a close. The next workflow task that starts takes this flag, as `is_closing`.
     pub close_refused: bool,
+    /// A query has gone to the sticky queue, without the history. The next updates that a worker does not answer take this flag.
+    pub had_sticky_query: bool,
     /// Updates that wait to be accepted or rejected, in the order in which they came.
     pub admitted: Vec<AdmittedUpdate>,
     /// The workflow tasks that failed since the last completed one.
