@@ -223,6 +223,9 @@ class Recurring(Kind):
 
 
 class NexusOperations(Kind):
+    # A shard that moves sends its request again, and the answer to the earlier one does not count.
+    moves = 0
+
     def write(self):
         endpoint = nexus.endpoint(self.scene("handler"))
         for name in ("closed", "open"):
@@ -233,12 +236,12 @@ class NexusOperations(Kind):
 
     def work(self, name):
         scene = self.scene("handler")
-        outcome = None
-        # A shard that has moved sends the request again, and only the answer to that one counts.
-        while not (outcome and outcome.HasField("result")):
+        for _ in range(1 + self.moves):
             task = nexus.poll(scene)
             nexus.succeed(scene, task, value_of(task.request.start_operation.payload))
             outcome = self.call("PollNexusOperationExecution", operation_id=name, wait_stage="NEXUS_OPERATION_WAIT_STAGE_CLOSED")
+            if outcome.HasField("result"):
+                break
         assert value_of(outcome.result) == name
 
     def read(self):

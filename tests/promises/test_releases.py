@@ -8,7 +8,7 @@ import commands
 import pytest
 from build_release import released_program
 from client import PATIENCE, values_of
-from kinds import KINDS, Archives, Audit, Recurring, Workflows
+from kinds import KINDS, Archives, Audit, NexusOperations, Recurring, Workflows
 from members import patiently
 from own_server import binary
 from stores import serving, steadfast, stop, without_new_fields
@@ -135,7 +135,7 @@ def test_a_release_ends_the_work_of_todays_program(kind, release, postgres, tmp_
     release.call(finish_the_work)
 
 
-def test_work_outlasts_a_rolling_upgrade_from_a_release_and_its_rollback(cluster, release):
+def test_work_outlasts_a_rolling_upgrade_from_a_release_and_its_rollback(cluster, release, monkeypatch):
     nodes = release.call(lambda: cluster.start(2))
     write(served_by(nodes[0]), release)
     released = read(served_by(nodes[0]), release)
@@ -157,6 +157,7 @@ def test_work_outlasts_a_rolling_upgrade_from_a_release_and_its_rollback(cluster
                     Workflows(server).scene(workflow_id).signal("count", *sent[-1], request_id=f"signal-{len(sent)}")
 
     server = served_by(nodes[1])
+    monkeypatch.setattr(NexusOperations, "moves", 2 * len(nodes))
     finish(server, release)
     for workflow_id in ids:
         scene = Workflows(server).scene(workflow_id)
