@@ -45,8 +45,14 @@ impl Surveyed {
             rows::<(String,)>(session, at_host(SELECT_VERSION)),
             rows(session, at_host(SELECT))
         );
-        let version = version.unwrap_or_default().pop().map(|(version,)| version);
-        Self { node, version, settings: settings.map(BTreeMap::from_iter) }
+        match version {
+            Ok(mut versions) => {
+                let version = versions.pop().map(|(version,)| version);
+                Self { node, version, settings: settings.map(BTreeMap::from_iter) }
+            }
+            // Settings prove nothing without the version, so the host counts as down until it tells both.
+            Err(error) => Self { node, version: None, settings: Err(error) },
+        }
     }
 
     fn setting(&self, name: &str) -> Option<&str> {
