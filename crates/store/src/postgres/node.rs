@@ -264,8 +264,9 @@ impl Node {
             match self.query(&self.text_of(commit), &bound).await? {
                 Ok(mut rows) => {
                     self.commits = expected + 1;
-                    self.ctid =
-                        rows.first().and_then(|row| row.try_get("moved_to").ok()).unwrap_or(ctid);
+                    if let Some(row) = rows.first() {
+                        self.ctid = row.try_get("moved_to")?;
+                    }
                     if let Some(row) = rows.first().filter(|_| self.has_sites) {
                         let guard = Duration::from_millis(unsigned(row, 0)?);
                         let guard = Some(guard).filter(|guard| !guard.is_zero());
