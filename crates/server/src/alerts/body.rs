@@ -36,7 +36,7 @@ impl Body {
         match self {
             Self::Own => vec![message.json()],
             Self::WithCard => vec![with_card(message.json(), &message.text())],
-            Self::Discord => discord::bodies(&message.text()),
+            Self::Discord => discord::bodies(&message.paragraphs()),
         }
     }
 }

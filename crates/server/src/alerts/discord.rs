@@ -3,14 +3,14 @@
 use http::Uri;
 use serde_json::{Value, json};
 
+use super::message::Line;
+
 /// In UTF-16 code units, which are never fewer than the characters that Discord counts.
 const LENGTH_MAX: usize = 2000;
 /// The flag that turns off the previews of links.
 const SUPPRESS_EMBEDS: u32 = 1 << 2;
 /// What Discord reads as markup, at least at the start of a line.
 const MARKS: &str = r"\*_~`|<>[]#-";
-/// These lines have our own links, which an escape would break.
-const LINK_LABELS: [&str; 2] = ["Look: http", "Runbook: http"];
 
 /// Without `wait`, Discord answers with a success before it has saved the message.
 pub(super) fn confirming(url: &Uri) -> Result<Uri, http::uri::InvalidUri> {
@@ -21,9 +21,9 @@ pub(super) fn confirming(url: &Uri) -> Result<Uri, http::uri::InvalidUri> {
 }
 
 /// A message ends between two paragraphs, unless one is too long by itself.
-pub(super) fn bodies(text: &str) -> Vec<Value> {
+pub(super) fn bodies(paragraphs: &[Vec<Line>]) -> Vec<Value> {
     let mut contents: Vec<String> = Vec::new();
-    for piece in text.split("\n\n").flat_map(pieces) {
+    for piece in paragraphs.iter().flat_map(|lines| pieces(lines)) {
         match contents.last_mut().filter(|last| length(last) + 2 + length(&piece) <= LENGTH_MAX) {
             Some(last) => last.extend(["\n\n", &piece]),
             None => contents.push(piece),
@@ -38,11 +38,11 @@ fn length(text: &str) -> usize {
 }
 
 /// The paragraph with its marks escaped, in parts that each fit into a message.
-fn pieces(paragraph: &str) -> Vec<String> {
+fn pieces(paragraph: &[Line]) -> Vec<String> {
     let (mut pieces, mut piece, mut used) = (Vec::new(), String::new(), 0);
-    for line in paragraph.split_inclusive('\n') {
-        let is_link = LINK_LABELS.iter().any(|label| line.starts_with(label));
-        for character in line.chars() {
+    for (index, line) in paragraph.iter().enumerate() {
+        let is_link = matches!(line, Line::Link(_));
+        for character in (index > 0).then_some('\n').into_iter().chain(line.text().chars()) {
             let escape = (!is_link && MARKS.contains(character)).then_some('\\');
             let needed = character.len_utf16() + usize::from(escape.is_some());
             if used + needed > LENGTH_MAX {
@@ -62,7 +62,11 @@ mod tests {
     use super::*;
 
     fn contents(text: &str) -> Vec<String> {
-        bodies(text).iter().map(|body| body["content"].as_str().unwrap().to_owned()).collect()
+        sent(&Vec::from_iter(text.split("\n\n").map(|it| vec![Line::Text(it.to_owned())])))
+    }
+
+    fn sent(paragraphs: &[Vec<Line>]) -> Vec<String> {
+        bodies(paragraphs).iter().map(|body| body["content"].as_str().unwrap().to_owned()).collect()
     }
 
     #[test]
@@ -81,9 +85,11 @@ mod tests {
 
     #[test]
     fn marks_are_escaped_except_in_our_links() {
-        let sent = contents("__init__ `*/5` [a](b) <@1>\nLook: https://a.example/job-queues/a_b");
-        let escaped = r"\_\_init\_\_ \`\*/5\` \[a\](b) \<@1\>";
-        assert_eq!(sent, [format!("{escaped}\nLook: https://a.example/job-queues/a_b")]);
+        let error = Line::Text("__init__ `*/5` <@1>\nLook: http [a](b)".to_owned());
+        let link = Line::Link("Look: https://a.example/job-queues/a_b".to_owned());
+        let escaped =
+            [r"\_\_init\_\_ \`\*/5\` \<@1\>", r"Look: http \[a\](b)", link.text()].join("\n");
+        assert_eq!(sent(&[vec![error, link]]), [escaped]);
     }
 
     #[test]

@@ -26,6 +26,21 @@ pub(super) struct Message {
     pub ui_url: Option<String>,
 }
 
+/// A line of a message's text.
+pub(super) enum Line {
+    /// It may have texts of users.
+    Text(String),
+    /// A label and one of our addresses, which an escape would break.
+    Link(String),
+}
+
+impl Line {
+    pub(super) fn text(&self) -> &str {
+        let (Self::Text(text) | Self::Link(text)) = self;
+        text
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Status {
     Fired,
@@ -56,22 +71,27 @@ impl Message {
     }
 
     pub(super) fn text(&self) -> String {
+        let joined = |lines: &Vec<Line>| Vec::from_iter(lines.iter().map(Line::text)).join("\n");
+        Vec::from_iter(self.paragraphs().iter().map(joined)).join("\n\n")
+    }
+
+    pub(super) fn paragraphs(&self) -> Vec<Vec<Line>> {
         let shown = self.alerts().take(TEXT_ALERTS_MAX);
         let mut parts: Vec<_> = shown.map(|(status, it)| self.paragraph(status, it)).collect();
         let News { fired, repeated, resolved, firing_count, .. } = &self.news;
         if self.alerts().count() > TEXT_ALERTS_MAX {
-            parts.push(format!(
+            parts.push(vec![Line::Text(format!(
                 "These are the first {TEXT_ALERTS_MAX}. In all: {} new, {} resolved, {firing_count} open.",
                 fired.len(),
                 resolved.len(),
-            ));
+            ))]);
         } else if *firing_count > fired.len() + repeated.len() {
-            parts.push(format!("Open alerts in all: {firing_count}."));
+            parts.push(vec![Line::Text(format!("Open alerts in all: {firing_count}."))]);
         }
-        parts.join("\n\n")
+        parts
     }
 
-    fn paragraph(&self, status: Status, alert: &Alert) -> String {
+    fn paragraph(&self, status: Status, alert: &Alert) -> Vec<Line> {
         let began = utc(alert.since, "%Y-%m-%d %H:%M:%S UTC");
         let detail = match status {
             Status::Resolved if alert.is_failure() => {
@@ -85,15 +105,15 @@ impl Message {
         };
         let runbook = runbook(alert).filter(|_| status != Status::Resolved);
         let lines = [
-            Some(headline(status, alert)),
-            Some(detail),
-            self.link(&alert.page).map(|url| format!("Look: {url}")),
+            Some(Line::Text(headline(status, alert))),
+            Some(Line::Text(detail)),
+            self.link(&alert.page).map(|url| Line::Link(format!("Look: {url}"))),
             runbook.map(|runbook| match self.link(&runbook.path()) {
-                Some(url) => format!("Runbook: {url}"),
-                None => format!("Runbook: steadfast runbook {}", runbook.name()),
+                Some(url) => Line::Link(format!("Runbook: {url}")),
+                None => Line::Text(format!("Runbook: steadfast runbook {}", runbook.name())),
             }),
         ];
-        lines.into_iter().flatten().collect::<Vec<_>>().join("\n")
+        lines.into_iter().flatten().collect()
     }
 
     pub(super) fn json(&self) -> Value {
