@@ -16,13 +16,13 @@ use crate::shard::cache::cell::Cell;
 const PERMIT_BYTES: usize = 1 << 10;
 
 pub(crate) struct PermitsByRun {
-    all: HashMap<Uuid, Permits>,
-    share: Share,
+    all: HashMap<Uuid, (Permits, Share)>,
+    budget: Arc<MemoryBudget>,
 }
 
 impl PermitsByRun {
     pub(crate) fn new(budget: &Arc<MemoryBudget>) -> Self {
-        Self { all: HashMap::default(), share: budget.share(Use::Tasks, Size::Small, None) }
+        Self { all: HashMap::default(), budget: Arc::clone(budget) }
     }
 
     /// Takes the offers that need permits out of a run's effects. Returns what to tell the event bus.
@@ -40,7 +40,7 @@ impl PermitsByRun {
         }
         let Some(run) = cell.state.limited() else { return Vec::new() };
         let catalog = catalogs.of(cell.key.namespace);
-        self.change(run_id, |permits| {
+        self.change(cell, |permits| {
             if has_arrived {
                 permits.note(run, &catalog);
             }
@@ -55,22 +55,25 @@ impl PermitsByRun {
     }
 
     pub(super) fn granted(&mut self, cell: &Cell, grant: &PermitGrant) -> Granted {
-        self.change(cell.key.run_id, |permits| {
+        self.change(cell, |permits| {
             cell.state.limited().map_or(Granted::NotNeeded, |run| permits.granted(run, grant))
         })
     }
 
     pub(crate) fn forget(&mut self, run_id: Uuid) {
-        self.change(run_id, |permits| *permits = Permits::default());
+        self.all.remove(&run_id);
     }
 
     /// A run has an entry only while it holds a slot or waits for one.
-    fn change<T>(&mut self, run_id: Uuid, change: impl FnOnce(&mut Permits) -> T) -> T {
-        let mut permits = self.all.remove(&run_id).unwrap_or_default();
-        let of_others = self.share.bytes() - permits.len() * PERMIT_BYTES;
-        let outcome = change(&mut permits);
-        self.share.resize(of_others + permits.len() * PERMIT_BYTES);
-        self.all.extend((!permits.is_empty()).then_some((run_id, permits)));
+    fn change<T>(&mut self, cell: &Cell, change: impl FnOnce(&mut Permits) -> T) -> T {
+        let (mut permits, share) = self.all.remove(&cell.key.run_id).unzip();
+        let outcome = change(permits.get_or_insert_default());
+        if let Some(permits) = permits.filter(|permits| !permits.is_empty()) {
+            let new = || self.budget.share(Use::Tasks, Size::Small, Some(cell.key.namespace));
+            let mut share = share.unwrap_or_else(new);
+            share.resize(permits.len() * PERMIT_BYTES);
+            self.all.insert(cell.key.run_id, (permits, share));
+        }
         outcome
     }
 }
