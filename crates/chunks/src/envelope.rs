@@ -50,7 +50,12 @@ pub fn size_of(stored: &Bytes, view: View) -> usize {
     };
     let inputs = envelope.inputs.iter().filter(|_| view == View::Whole).map(|input| &input.part);
     let parts = [&envelope.events, &envelope.rest].into_iter().chain(inputs);
-    usize::try_from(parts.map(Part::size).fold(0, u64::saturating_add)).unwrap_or(usize::MAX)
+    claimed_size(parts)
+}
+
+/// A damaged envelope may claim any size, so the sum has a bound.
+fn claimed_size<'a>(parts: impl Iterator<Item = &'a Part>) -> usize {
+    parts.map(Part::size).fold(0, u64::saturating_add).min(256 << 20) as usize
 }
 
 fn checksum(bytes: &[u8]) -> u32 {
@@ -86,10 +91,10 @@ impl Envelope {
         HEADER + self.encoded_len()
     }
 
-    /// The bytes of the inputs of these scheduled events. A damaged envelope may claim any size, so this has a bound.
+    /// The bytes of the inputs of these scheduled events.
     pub(crate) fn size_of_inputs(&self, events: &BTreeSet<i64>) -> usize {
         let inputs = self.inputs.iter().filter(|input| events.contains(&input.scheduled_event_id));
-        inputs.map(|input| input.part.size()).fold(0, u64::saturating_add).min(256 << 20) as usize
+        claimed_size(inputs.map(|input| &input.part))
     }
 
     /// The bytes of its chunks.

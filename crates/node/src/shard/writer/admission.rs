@@ -20,17 +20,13 @@ use crate::shard::wake_ups::Note;
 
 /// What a run takes besides its records.
 const RUN_BYTES: usize = 4 << 10;
-/// A damaged envelope may claim any size.
-const EXPANDED_MAX: usize = 256 << 20;
 
 /// What the fold of a journal needs. It expands one envelope at a time.
 pub(super) fn bytes_to_fold(stored: &Loaded) -> usize {
     let snapshot = stored.snapshot.iter().map(|snapshot| &snapshot.bytes);
     let parts = snapshot.chain(stored.records.iter().map(|(_, bytes)| bytes));
     let expanded = parts.clone().map(|part| chunks::size_of(part, View::Lean)).max();
-    RUN_BYTES
-        + parts.map(|part| part.len()).sum::<usize>()
-        + expanded.unwrap_or(0).min(EXPANDED_MAX)
+    RUN_BYTES + parts.map(|part| part.len()).sum::<usize>() + expanded.unwrap_or(0)
 }
 
 pub(super) fn need_of_load(target: &Target, urgency: Urgency, bytes: usize) -> Need {
