@@ -8,6 +8,7 @@
 
 #![allow(missing_docs, clippy::all, unreachable_pub, unused_qualifications)]
 
+mod cluster_problem;
 pub mod codec;
 mod job_log;
 mod job_names;

@@ -51,10 +51,6 @@ impl Frontend {
     }
 }
 
-fn problem(reason: &str, summary: String, advice: String) -> ClusterProblem {
-    ClusterProblem { reason: reason.to_owned(), summary, advice, ..ClusterProblem::default() }
-}
-
 /// What may be lost, and what is going to be deleted.
 pub(super) fn of_data(frontend: &Frontend) -> Vec<ClusterProblem> {
     let node = &frontend.node;
@@ -67,7 +63,7 @@ pub(super) fn of_data(frontend: &Frontend) -> Vec<ClusterProblem> {
 pub fn of_volatile(place: Volatile) -> ClusterProblem {
     let advice = "Move it to a local disk or a volume, with `steadfast backup` and --db-filename. If this data may be lost, \
         add --accept-volatile-storage.";
-    problem(STORAGE_VOLATILE, format!("The data file is {}.", place.risk()), advice.to_owned())
+    ClusterProblem::new(STORAGE_VOLATILE, format!("The data file is {}.", place.risk()), advice)
 }
 
 fn of_redo_log(lost_at: Timestamp, now: Timestamp) -> Option<ClusterProblem> {
@@ -78,7 +74,7 @@ fn of_redo_log(lost_at: Timestamp, now: Timestamp) -> Option<ClusterProblem> {
     (now.since(lost_at) < LOSS_SHOWN_FOR).then(|| ClusterProblem {
         is_critical: true,
         since: Some(lost_at.to_proto()),
-        ..problem(REDO_LOG_LOST, summary.to_owned(), advice.to_owned())
+        ..ClusterProblem::new(REDO_LOG_LOST, summary.to_owned(), advice)
     })
 }
 
@@ -103,7 +99,7 @@ pub(super) fn of_growth(
         size(growth.bytes_per_day.unsigned_abs()),
         size(database.room().unsigned_abs()),
     );
-    Some(problem(DISK_FILLS_UP, summary, advice))
+    Some(ClusterProblem::new(DISK_FILLS_UP, summary, advice))
 }
 
 /// The worst first.
@@ -113,7 +109,7 @@ pub(super) fn of_cold_store(cold: &ColdStore) -> Vec<ClusterProblem> {
     let behind = (cold.is_far_behind && buckets.is_empty()).then(|| of_mover(cold));
     let held = cold.deletions_held.as_ref().map(|held| ClusterProblem {
         since: held.since,
-        ..problem(
+        ..ClusterProblem::new(
             PACKS_NOT_DELETED,
             "The server holds back the deletion of packs.".to_owned(),
             sentence(held),
@@ -125,7 +121,7 @@ pub(super) fn of_cold_store(cold: &ColdStore) -> Vec<ClusterProblem> {
 
 fn of_filling(filling: &ColdTrouble) -> ClusterProblem {
     let advice = "The server copies them, as `steadfast cold check --repair` does. Keep the other buckets until it has finished.";
-    let problem = problem(BUCKET_INCOMPLETE, sentence(filling), advice.to_owned());
+    let problem = ClusterProblem::new(BUCKET_INCOMPLETE, sentence(filling), advice);
     ClusterProblem { since: filling.since, ..problem }
 }
 
@@ -139,7 +135,7 @@ fn of_bucket(ColdBucket { url, trouble }: &ColdBucket) -> Option<ClusterProblem>
     Some(ClusterProblem {
         subject: url.clone(),
         since: trouble.since,
-        ..problem(BUCKET_FAILS, summary, advice)
+        ..ClusterProblem::new(BUCKET_FAILS, summary, advice)
     })
 }
 
@@ -153,7 +149,7 @@ fn of_packs(packs: &[ColdTrouble]) -> Option<ClusterProblem> {
     Some(ClusterProblem {
         is_critical: true,
         since: first.since,
-        ..problem(PACK_UNREADABLE, summary, advice)
+        ..ClusterProblem::new(PACK_UNREADABLE, summary, advice)
     })
 }
 
@@ -164,7 +160,7 @@ fn of_mover(cold: &ColdStore) -> ClusterProblem {
         .obstacle
         .as_ref()
         .map_or("They move more slowly than they close.".to_owned(), sentence);
-    problem(
+    ClusterProblem::new(
         MOVER_BEHIND,
         summary,
         format!("{cause} They are safe in the database, which grows meanwhile."),

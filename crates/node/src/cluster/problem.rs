@@ -13,8 +13,7 @@ pub(super) fn problem(
     summary: String,
     advice: &str,
 ) -> ClusterProblem {
-    let [reason, subject, advice] = [reason, subject, advice].map(str::to_owned);
-    ClusterProblem { reason, subject, summary, advice, ..ClusterProblem::default() }
+    ClusterProblem { subject: subject.to_owned(), ..ClusterProblem::new(reason, summary, advice) }
 }
 
 pub(super) fn critical(problem: ClusterProblem) -> ClusterProblem {

@@ -10,11 +10,6 @@ const MEMORY_HOLDS_BACKLOG: &str = "MemoryHoldsBacklog";
 
 pub const REASONS: [&str; 2] = [MEMORY_SHORT, MEMORY_HOLDS_BACKLOG];
 
-fn problem(reason: &str, summary: String, advice: &str) -> ClusterProblem {
-    let (reason, advice) = (reason.to_owned(), advice.to_owned());
-    ClusterProblem { reason, summary, advice, ..ClusterProblem::default() }
-}
-
 fn remedy(most: Use) -> &'static str {
     match most {
         Use::Tasks | Use::Messages | Use::Loads | Use::Runs => {
@@ -39,13 +34,13 @@ impl Memory {
                 "Accepted work goes on, and nothing is lost. {} Or give the server more memory, and raise --memory-limit if you set it.",
                 remedy(full.most)
             );
-            ClusterProblem { is_critical: true, ..problem(MEMORY_SHORT, summary, &advice) }
+            ClusterProblem { is_critical: true, ..ClusterProblem::new(MEMORY_SHORT, summary, advice) }
         });
         let backlog = self.spill_fault().map(|fault| {
             let summary = format!("A backlog stays in memory, because {fault}.");
             let advice = "Nothing is lost, but new work is refused when the memory is full. Set TMPDIR to a \
                           writable folder on a disk with room.";
-            problem(MEMORY_HOLDS_BACKLOG, summary, advice)
+            ClusterProblem::new(MEMORY_HOLDS_BACKLOG, summary, advice)
         });
         short.into_iter().chain(backlog).collect()
     }
