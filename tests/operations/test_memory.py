@@ -3,11 +3,12 @@
 import base64
 import json
 import os
+import subprocess
 
 import pytest
 from client import refused
 from http_api import request
-from own_server import Server
+from own_server import Server, binary
 from secured import ADMIN_KEY, Secured, Visitor
 
 WORKFLOW = "/api/v1/namespaces/default/workflows/w"
@@ -120,3 +121,26 @@ def test_a_memory_limit_shrinks_the_batch_of_a_worker(limit, count):
         for _ in range(4):
             post("add", name="n", data=os.urandom(150_000).hex())
         assert len(post("take", token="t", count=4)["jobs"]) == count
+
+
+def test_a_full_server_refuses_new_jobs_but_obeys_its_operator_and_starts_again(tmp_path):
+    """A task queue with a task cannot go to disk, so many of them fill the budget."""
+    def job(operation, **body):
+        return request("POST", f"/jobs/v1/default/mail/{operation}", body, address=server.http_address)
+
+    def start_on_own_queue(number):
+        body = {"workflowType": {"name": "t"}, "taskQueue": {"name": str(number)}}
+        return request("POST", f"{WORKFLOW}{number}", body, address=server.http_address)
+
+    flags = ["--headless", "--db-filename", tmp_path / "work.db", "--memory-limit"]
+    with Server(*flags, "32Mi") as server:
+        assert job("add", name="n").status == 200
+        taken = next(number for number in range(5000) if start_on_own_queue(number).status != 200)
+        assert "memory" in start_on_own_queue(taken).text
+        assert "memory" in job("add", name="n").text
+        assert job("pause").status == 200
+        doctor = subprocess.run([binary(), "doctor", "--port", server.address.split(":")[1]], capture_output=True, text=True, check=False)
+        assert "Calls are refused for a lack of memory" in doctor.stdout
+    # The tasks would now need more than the whole budget.
+    with Server(*flags, "8Mi") as server:
+        assert request("GET", f"{WORKFLOW}0", address=server.http_address).status == 200

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::memory_budget::Use;
 use engine::execution::Kind;
 use engine::workflows::workflow::Input;
 use proto::temporal::api::command::v1::Command;
@@ -82,6 +83,20 @@ async fn order_priority_and_fairness_outlast_a_restart() {
     let turns = [ids("a", 30), ids("b", 30)].concat().into_iter().zip(ids("c", 60));
     assert_eq!(env.take_activities(120).await, Vec::from_iter(turns.flat_map(<[_; 2]>::from)));
     assert_eq!((env.node.matching.waiting_task_count(), env.waiting_workflows()), (0, 0));
+}
+
+#[tokio::test]
+async fn a_backlog_takes_no_more_bytes_as_it_grows() {
+    const RUNS: usize = 40;
+    const TASKS: usize = 500;
+    let env = TestEnv::forgetful().await;
+    for number in 0..RUNS {
+        env.fan_out(&format!("{number}-"), TASKS, |_| ()).await;
+    }
+    env.await_backlog(RUNS * TASKS).await;
+    // In memory, a task takes several hundred bytes.
+    let bytes = env.node.memory.budget.used_by(Use::Tasks);
+    assert!(bytes < RUNS * TASKS * 64, "{bytes}");
 }
 
 #[tokio::test]
