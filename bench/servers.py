@@ -121,6 +121,7 @@ def reference_command(binary: Path, data: Path, port: int, durability: str) -> l
 def our_command(binary: Path, data: Path, port: int, ui_port: int | None = None, url: str | None = None) -> list[str]:
     """With a `url`, the data is in PostgreSQL."""
     command = [str(binary), "dev", "--port", str(port), "--http-port", str(port + 1)]
+    command += ["--dynamic-config-value", "system.enableActivityEagerExecution=true"]
     command += ["--ui-port", str(ui_port)] if ui_port else ["--headless"]
     return [*command, "--store", url] if url else [*command, "--db-filename", str(data / "ours.db")]
 

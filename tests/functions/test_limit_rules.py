@@ -84,11 +84,7 @@ async def test_the_attempts_of_each_key_take_turns(shop):
     assert meter.most == {"a": 2, "b": 2}
 
 
-# In a cluster, the owner of the workflow decides, and only the first node would get the setting.
-@pytest.mark.own_server
-async def test_a_workers_own_rate_limit_holds_without_eager_activities(shop):
-    shop.options += ["--dynamic-config-value", "system.enableActivityEagerExecution=false"]
-    shop.restart()
+async def test_a_workers_own_rate_limit_holds_by_default(shop):
     starts = []
 
     @activity.defn

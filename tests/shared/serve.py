@@ -24,8 +24,9 @@ BALANCER = Path(__file__).resolve().parents[1] / "cluster/balancer"
 CASSANDRA = "STEADFAST_TEST_CASSANDRA"
 UNUSED_KEYSPACES: list[str] = []
 TIME_SKIPPING = "frontend.WorkflowTimeSkippingEnabled=true"
+EAGER = "system.enableActivityEagerExecution=true"
 # By default, a server retires a connection after five minutes, and its polls end empty. An SDK polls again, but a wire test does not.
-SETTINGS = [f"--dynamic-config-value={setting}" for setting in (TIME_SKIPPING, "frontend.keepAliveMaxConnectionAge=0")]
+SETTINGS = [f"--dynamic-config-value={setting}" for setting in (TIME_SKIPPING, EAGER, "frontend.keepAliveMaxConnectionAge=0")]
 # Steadfast has these features by default.
 REFERENCE_FEATURES = [
     "frontend.WorkflowPauseEnabled=true",
@@ -142,7 +143,7 @@ def route(protocol, port, targets):
 
 @contextmanager
 def reference(replaces_ours):
-    flags = [f"--dynamic-config-value={setting}" for setting in (TIME_SKIPPING, *REFERENCE_FEATURES)]
+    flags = [f"--dynamic-config-value={setting}" for setting in (TIME_SKIPPING, EAGER, *REFERENCE_FEATURES)]
     with Reference(*flags) as server:
         if replaces_ours:
             yield {"STEADFAST_ADDRESS": server.address, "STEADFAST_HTTP_ADDRESS": server.http_address, "WIRE_REFERENCE": "yes"}

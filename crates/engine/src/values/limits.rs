@@ -183,7 +183,7 @@ impl Default for Limits {
             batches_running_max: 1,
             batch_executions_max: 1000,
             time_skipping_enabled: false,
-            eager_activities_enabled: true,
+            eager_activities_enabled: false,
             function_retry_interval: None,
             event_chain_max: 100,
             stream_append_size_max: 2 << 20,

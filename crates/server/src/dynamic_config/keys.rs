@@ -124,7 +124,7 @@ pub(super) const KEYS: &[Key] = keys! {
     ["system.enableCancelActivityWorkerCommand"] => limits.cancel_commands_enabled:
         "A worker command tells a worker that its activity is canceled."
     ["system.enableActivityEagerExecution"] => limits.eager_activities_enabled:
-        "A worker may get an activity in the answer to its workflow task."
+        "A worker may get an activity in the answer to its workflow task. Its own rate limit does not count these."
     ["frontend.keepAliveMaxConnectionAge"] => keep_alive.age_max:
         "After this time, and up to a fifth more, a client is [asked to connect again](cluster.md#rebalancing-connections). 0 means never."
     ["frontend.keepAliveMaxConnectionAgeGrace"] => keep_alive.age_grace:

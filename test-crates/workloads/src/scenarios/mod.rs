@@ -34,7 +34,8 @@ use crate::world::{Caller, World, lock};
 const NAMESPACE: &str = "scenarios";
 
 /// The settings that a server needs for the scenarios, as names and JSON values.
-pub const SETTINGS: [(&str, &str); 2] = [
+pub const SETTINGS: [(&str, &str); 3] = [
+    ("system.enableActivityEagerExecution", "true"),
     // Each broken call is a failed attempt, and the usual backoffs between attempts grow to hours.
     ("functions.retryInterval", r#""300ms""#),
     // So short chains of events are slowed down, too.
