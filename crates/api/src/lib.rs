@@ -79,6 +79,7 @@ mod task_queue;
 mod worker;
 pub mod worker_heartbeats;
 mod workflow;
+pub mod wrong_port;
 
 /// Generated from the schemas in `proto/`.
 #[allow(clippy::all, rustdoc::all, unreachable_pub)]

@@ -19,7 +19,7 @@ use rpc::connections::{
 use tokio::sync::{Semaphore, watch};
 
 use super::multiplex::{self, Multiplexer};
-use super::{Caller, Frontend};
+use super::{Caller, Frontend, wrong_port};
 
 /// A worker needs a stream for every poll, so one connection may have thousands of them.
 const STREAMS_MAX: u32 = 100_000;
@@ -69,6 +69,11 @@ async fn connection(
     frontend: Arc<Frontend>,
     mut stopping: watch::Receiver<bool>,
 ) {
+    let Some(stream) =
+        Box::pin(wrong_port::refuse_http(stream, &frontend.addresses, &mut stopping)).await
+    else {
+        return;
+    };
     let counted = stream.connection().clone();
     let (client, peers) = (counted.client().clone(), frontend.node.peers.clone());
     let keep_alive = counted.keep_alive();

@@ -24,6 +24,7 @@ mod web_socket;
 
 use std::sync::Arc;
 
+use api::wrong_port::refuse_grpc;
 use api::{Caller, Frontend, METRICS};
 use axum::body::Body;
 use axum::extract::State;
@@ -129,17 +130,19 @@ pub fn serve(
             .then(|| Arc::new(Strangers { frontend: Arc::clone(&frontend), pages }));
         let peers = frontend.node.peers.clone();
         let body_max = body_max(&frontend);
-        let router = router(kind, frontend, Arc::new(callers), mcp_allows_writes);
+        let router = router(kind, Arc::clone(&frontend), Arc::new(callers), mcp_allows_writes);
         let until = stopping.clone();
         accept(listener, Port::Http, connections, stopping, move |stream| {
             let retires = connection::retire_when_due(stream.connection().clone(), peers.clone());
-            let served = connection::serve(
-                stream,
-                router.clone(),
-                strangers.clone(),
-                body_max,
-                until.clone(),
-            );
+            let (router, strangers) = (router.clone(), strangers.clone());
+            let (frontend, mut until) = (Arc::clone(&frontend), until.clone());
+            let served = async move {
+                if let Some(stream) =
+                    Box::pin(refuse_grpc(stream, &frontend.addresses, &mut until)).await
+                {
+                    connection::serve(stream, router, strangers, body_max, until).await;
+                }
+            };
             async {
                 tokio::select! { () = served => {}, () = retires => {} }
             }
@@ -186,6 +189,10 @@ fn router(
             documents_and_nexus().merge(pages::router(frontend.clone(), options.clone()))
         }
         PortKind::Api => documents_and_nexus()
+            .route(
+                "/",
+                get(format!("This is Steadfast's HTTP port. {}\n", frontend.addresses.of_ports())),
+            )
             .merge(jobs::router(frontend.clone()))
             .merge(mcp::router(frontend.clone(), mcp_allows_writes))
             .merge(with_short_keep_alive(functions::router(frontend.clone()), &frontend))

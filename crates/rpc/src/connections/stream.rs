@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::frames::Frames;
@@ -28,11 +28,16 @@ const STALL_TIME: Duration = Duration::from_secs(30);
 /// The incomplete head of a request counts only if it has more bytes than this.
 const HEAD_UNCOUNTED: usize = 16 << 10;
 
+/// These tell HTTP/1 from HTTP/2.
+const FIRST_BYTES: usize = 3;
+
 pub struct Stream {
     socket: Socket,
     peer: SocketAddr,
     connection: Arc<Connection>,
     frames: Frames,
+    /// What [`Self::first_bytes`] has taken from the socket.
+    unread: Vec<u8>,
     expected: Expected,
     /// Calls that had begun when a request was last expected.
     begun: u64,
@@ -65,6 +70,7 @@ impl Stream {
             peer,
             connection,
             frames: Frames::new(),
+            unread: Vec::new(),
             expected: Expected::Head,
             begun: 0,
             head: 0,
@@ -80,6 +86,15 @@ impl Stream {
 
     pub fn connection(&self) -> &Arc<Connection> {
         &self.connection
+    }
+
+    /// Waits for the first bytes, which later reads still get. There are fewer if the connection has ended.
+    pub async fn first_bytes(&mut self) -> &[u8] {
+        let mut first = Vec::with_capacity(FIRST_BYTES);
+        // The protocol meets the same error when it reads.
+        let _ = (&mut *self).take(FIRST_BYTES as u64).read_to_end(&mut first).await;
+        self.unread = first;
+        &self.unread
     }
 
     fn heard(&mut self, bytes: &[u8]) {
@@ -188,6 +203,11 @@ impl AsyncRead for Stream {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if !self.unread.is_empty() {
+            let count = self.unread.len().min(buffer.remaining());
+            buffer.put_slice(self.unread.drain(..count).as_slice());
+            return Poll::Ready(Ok(()));
+        }
         let before = buffer.filled().len();
         match self.poll_read_limited(context, buffer) {
             Poll::Ready(read) => {
