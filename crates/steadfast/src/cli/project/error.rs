@@ -41,7 +41,9 @@ pub(super) enum Error {
     ServerEnded(PathBuf),
     #[error("the worker has ended before there was a result")]
     WorkerEnded,
-    #[error("there is no result after {0} seconds; to wait longer, set RUN_TIMEOUT")]
+    #[error(
+        "there is no result after {0} seconds; `steadfast status` and `steadfast why ID` say what is stuck, and RUN_TIMEOUT sets a longer time"
+    )]
     NoResult(u64),
     #[error("only workflows are replayed, and this project has none")]
     NoWorkflow,

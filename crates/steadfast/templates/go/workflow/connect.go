@@ -12,7 +12,7 @@ import (
 )
 
 // TaskQueue is where the starter and the worker meet.
-const TaskQueue = "greetings"
+const TaskQueue = "greetings-go"
 
 // Connect reads STEADFAST_ADDRESS, STEADFAST_NAMESPACE, STEADFAST_API_KEY and TEMPORAL_TLS. Temporal's names come first.
 func Connect() (client.Client, error) {

@@ -4,7 +4,7 @@ from temporalio.client import Client
 from temporalio.envconfig import ClientConfig
 from temporalio.service import KeepAliveConfig
 
-TASK_QUEUE = "greetings"
+TASK_QUEUE = "greetings-python"
 # Leaves a silent node of a cluster after 4 seconds, not after 45. Temporal's own server refuses such frequent pings.
 KEEP_ALIVE = KeepAliveConfig(interval_millis=2000, timeout_millis=2000)
 

@@ -7,7 +7,7 @@ import io.temporal.serviceclient.WorkflowServiceStubsOptions;
 import java.time.Duration;
 
 final class Settings {
-  static final String TASK_QUEUE = "greetings";
+  static final String TASK_QUEUE = "greetings-java";
 
   private Settings() {}
 
