@@ -31,7 +31,8 @@ impl Cause {
 
     /// Nothing, for most workflows: then this costs a few comparisons.
     pub(crate) fn of(state: &State) -> Option<Self> {
-        if !state.is_open() { Self::of_closed(state) } else { Self::of_open(state) }
+        let cause = if state.is_open() { Self::of_open(state) } else { Self::of_closed(state) }?;
+        Some(Self { error: without_id(&cause.error, &state.workflow_id), ..cause })
     }
 
     fn of_open(state: &State) -> Option<Self> {
@@ -106,6 +107,25 @@ impl Cause {
     }
 }
 
+/// Puts `#` for each number in the workflow's own id. The form of an error keeps short numbers, so each run would be a group.
+fn without_id(error: &str, id: &str) -> String {
+    let is_digit = |it: char| it.is_ascii_digit();
+    if !id.contains(is_digit) {
+        return error.to_owned();
+    }
+    let mut form = Vec::from_iter(id.chars().map(|it| if is_digit(it) { '#' } else { it }));
+    form.dedup_by(|one, other| *one == '#' && *other == '#');
+    let (mut replaced, mut end) = (String::new(), 0);
+    for (at, _) in error.match_indices(id) {
+        let (before, after) = (&error[..at], &error[at + id.len()..]);
+        if !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric) {
+            replaced.extend(error[end..at].chars().chain(form.iter().copied()));
+            end = at + id.len();
+        }
+    }
+    replaced + &error[end..]
+}
+
 /// The name of the step of the small SDK that has failed most often, if it is stuck.
 fn stuck_step(state: &State) -> Option<&str> {
     state.timers.stuck().next()?;
@@ -139,4 +159,13 @@ pub(crate) fn task_problem(problem: &Problem) -> Reason {
 /// Whether another attempt on the same workers may end differently.
 pub(crate) fn helps_to_wait(reason: Reason) -> bool {
     !matches!(reason, Reason::UnknownWorkflowType | Reason::Nondeterminism)
+}
+
+#[test]
+fn only_the_whole_id_of_the_workflow_leaves_its_error() {
+    assert_eq!(
+        without_id("pay-12: HTTP 412 for pay-123, pay-12", "pay-12"),
+        "pay-#: HTTP 412 for pay-123, pay-#"
+    );
+    assert_eq!(without_id("no order", "order"), "no order");
 }
