@@ -134,3 +134,16 @@ def test_a_replay_is_refused_if_it_would_repeat_a_replayed_run_further_down(shop
     replay(shop, ALL)
     runs(shop, "bank-basket", "COMPLETED", 1)
     runs(shop, "bank-charge", "COMPLETED", 1)
+
+
+def test_the_advice_for_a_failed_step_repeats_only_that_step_however_often_it_is_followed(shop, tmp_path):
+    app = open_troubled(shop, "bank")
+    shop.send("bank-order", fixed=str(tmp_path / "fixed"), shipped=str(tmp_path))
+    [run] = runs(shop, "bank-order", "FAILED", 1)
+    advice = json.loads(shop.steadfast("why", run["id"], "-o", "json"))["nextSteps"][0]["command"]
+    (tmp_path / "fixed").touch()
+    for _ in range(2):
+        shop.steadfast(*advice.split()[1:])
+    runs(shop, "bank-order", "COMPLETED", 1)
+    assert [len(app.logged(step)) for step in ["reserve", "charge", "ship"]] == [1, 2, 1]
+    eventually(lambda: json.loads(shop.steadfast("function", "show", run["id"], "-o", "json"))["work"] == "done")

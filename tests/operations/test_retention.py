@@ -11,6 +11,7 @@ import pytest
 from client import HOUR, Client, eventually, refused
 from cold import LOW_MINIMUM, SHORT_RETENTION, ColdServer, finished
 from http_api import get, post
+from own_server import Server
 from receivers import Webhook
 from scene import Scene
 from stream_calls import Stream
@@ -229,3 +230,15 @@ def test_a_shorter_retention_of_the_audit_log_waits(tmp_path, is_upgrade):
 def test_the_admin_of_a_namespace_cannot_end_the_grace_period_of_the_audit_log(ours):
     assert ours.http("POST", "/api/v1/end-grace-period", {"auditLog": True, "apply": True}).status == 403
     assert ours.rpc("EndGracePeriod", {"auditLog": True}, namespace=ours.namespace).status == 400
+
+
+def test_only_a_retention_that_nobody_has_set_keeps_failures_longer(tmp_path):
+    def days(server, namespace="default"):
+        report = get(f"/api/v1/namespaces/{namespace}/storage", address=server.http_address).json
+        return int(report.get("failureRetention", "0s")[:-1]) // (24 * HOUR)
+
+    with Server("-f", str(tmp_path / "db"), "--namespace", "other") as server:
+        Client(server.address, "registered")("RegisterNamespace", workflow_execution_retention_period={"seconds": 24 * HOUR})
+        keep_for(server, 24 * HOUR)
+    with Server("-f", str(tmp_path / "db"), "--namespace", "other", "--namespace", "registered") as server:
+        assert [days(server, name) for name in ["default", "other", "registered"]] == [0, 14, 0]

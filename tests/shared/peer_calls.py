@@ -15,7 +15,7 @@ from members import patiently
 
 CALLS = re.compile(r'^steadfast_cluster_peer_calls_total\{kind="(\w+)"\} (\d+)', re.MULTILINE)
 # These calls do not belong to the work: pings and measurements of storage are periodic, and the others serve the scrapes.
-BACKGROUND = {"ping", "presence", "queue_names", "storage", "stranded"}
+BACKGROUND = {"activity_types", "ping", "presence", "queue_names", "storage", "stranded"}
 WAKE_ROWS = "SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE indexrelname LIKE 'executions_wake%'"
 
 

@@ -25,6 +25,7 @@ use crate::rule::{Access, Rule};
 type Capability = (u32, &'static str);
 
 const STREAMS: Capability = (level::STREAMS, "streams");
+const CONTINUATIONS: Capability = (level::FAILED_WORK, "continuations from a failed step");
 const PAUSED_FUNCTIONS: Capability = (level::BULK, "paused functions");
 
 /// The note of a level, if the store still lacks it.
@@ -63,7 +64,10 @@ fn needed(request: &dyn Any) -> Option<Capability> {
         .or_else(|| row.with(|it: &own::ChangeJobsRequest| of_jobs(it.batch.as_ref()?)))
         .or_else(|| row.with(|it: &own::ProcessJobsRequest| of_jobs(it.batch.as_ref()?)))
         .or_else(|| row.with(|it: &own::PollJobsRequest| of_jobs(it.batch.as_ref()?)))
-        .or_else(|| row.with(|it: &own::RerunFunctionRequest| of_rerun(&it.from_step)))
+        .or_else(|| row.with(|it: &own::RerunFunctionRequest| of_rerun(it)))
+        .or_else(|| row.with(|it: &own::StartBulkActionRequest| of_bulk_action(it.action.as_ref()?)))
+        .or_else(|| row.always::<own::PreviewContinuationRequest>(CONTINUATIONS))
+        .or_else(|| row.always::<own::ContinueWorkflowRequest>(CONTINUATIONS))
         .or_else(|| row.always::<own::StartEndpointRunRequest>((level::ENDPOINTS, "durable endpoints")))
         .or_else(|| row.always::<own::AnnotateFunctionRunRequest>((level::ENDPOINTS, "metadata of runs")))
         .or_else(|| row.always::<own::StartBulkActionRequest>((level::BULK, "bulk actions")))
@@ -113,8 +117,15 @@ fn of_schedule(schedule: &Schedule) -> Option<Capability> {
     due_times::options::needs_new_nodes(&spec).then_some(capability)
 }
 
-fn of_rerun(from_step: &str) -> Option<Capability> {
-    (!from_step.is_empty()).then_some((level::BULK, "runs that begin at a step"))
+fn of_rerun(rerun: &own::RerunFunctionRequest) -> Option<Capability> {
+    let from_step =
+        (!rerun.from_step.is_empty()).then_some((level::BULK, "runs that begin at a step"));
+    from_step.max(rerun.from_failed_step.then_some(CONTINUATIONS))
+}
+
+fn of_bulk_action(action: &own::BulkAction) -> Option<Capability> {
+    (action.from_failed_step || action.verb() == own::bulk_action::Verb::Continue)
+        .then_some(CONTINUATIONS)
 }
 
 fn of_jobs(batch: &Batch) -> Option<Capability> {
@@ -134,6 +145,9 @@ fn of_job_operation(asked: &Operation) -> Option<Capability> {
     match asked.kind.as_ref()? {
         operation::Kind::ChangeScheduler(_) | operation::Kind::Terminate(_) => Some(RECURRING),
         operation::Kind::UpsertScheduler(it) => jobs::needs_new_nodes(it).then_some(RECURRING),
+        operation::Kind::Configure(it) => {
+            it.set.as_ref()?.timeout_ms.map(|_| (level::FAILED_WORK, "timeouts of job queues"))
+        }
         operation::Kind::StageFlow(_) => Some(FLOWS),
         operation::Kind::Add(job) => job.history.as_ref().map(|_| FLOWS),
         operation::Kind::AddMany(many) => {

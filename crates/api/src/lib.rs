@@ -149,6 +149,7 @@ pub struct Frontend {
     /// How long a request waits for new events (`history.longPollExpirationInterval`).
     pub history_wait: Duration,
     pub addresses: Addresses,
+    pub alerting: Alerting,
     /// The certificates of the ports, if they use TLS.
     pub tls: Option<Arc<Tls>>,
     pub tracer: Option<Tracer>,
@@ -206,6 +207,7 @@ pub struct FrontendParts {
     pub limits: Limits,
     pub history_wait: Duration,
     pub addresses: Addresses,
+    pub alerting: Alerting,
     pub tls: Option<Arc<Tls>>,
     pub tracer: Option<Tracer>,
     pub time_skipping: Option<Arc<TimeSkipping>>,
@@ -213,6 +215,27 @@ pub struct FrontendParts {
     pub cold: Option<Arc<Cold>>,
     pub recall: Option<RecallMode>,
     pub stopping: watch::Receiver<bool>,
+}
+
+/// What `status` and `why` share with the alerts.
+#[derive(Clone, Copy, Debug)]
+pub struct Alerting {
+    /// A queue has a backlog when its oldest task or job has waited this long.
+    pub backlog_age: Duration,
+    /// It is a server for production, and nobody would get its alerts.
+    pub lacks_receiver: bool,
+}
+
+impl Alerting {
+    pub const NO_RECEIVER: &str =
+        "This server has no receiver for alerts, so nobody is told when work stops.";
+    pub const ADD_RECEIVER: &str = "Start it with --alert-webhook or --alert-email.";
+}
+
+impl Default for Alerting {
+    fn default() -> Self {
+        Self { backlog_age: Duration::from_secs(5 * 60), lacks_receiver: false }
+    }
 }
 
 impl Frontend {
@@ -260,6 +283,7 @@ impl Frontend {
             limits: parts.limits,
             history_wait: parts.history_wait,
             addresses: parts.addresses,
+            alerting: parts.alerting,
             tls: parts.tls,
             tracer: parts.tracer,
             time_skipping: parts.time_skipping,

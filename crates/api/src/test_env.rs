@@ -43,6 +43,7 @@ pub async fn env_without_drivers(store: Arc<dyn Store>) -> (TestEnv, Handed) {
         Node::start(options, &Registries::alone(store), namespaces.clone()).await.unwrap();
     let (stop, stopping) = watch::channel(false);
     let frontend = Frontend::new(FrontendParts {
+        alerting: crate::Alerting::default(),
         node,
         namespaces,
         access,

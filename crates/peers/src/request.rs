@@ -65,6 +65,8 @@ pub enum Kind {
     Storage = 30,
     /// A read of shards that only their owner's store can read.
     StoreRead = 31,
+    /// Which workers have or lack which activity types.
+    ActivityTypes = 32,
 }
 
 impl Kind {
@@ -94,6 +96,7 @@ impl Kind {
             Self::ColdStores => "cold_stores",
             Self::Storage => "storage",
             Self::StoreRead => "store_read",
+            Self::ActivityTypes => "activity_types",
         }
     }
 }

@@ -73,11 +73,14 @@ impl Runbook {
             | Reason::JobFails
             | Reason::JobsFailed
             | Reason::DeadFlow => Some(Self::StuckJobs),
-            Reason::AppUnreachable | Reason::FunctionFails => Some(Self::StuckFunctions),
-            Reason::Nondeterminism => Some(Self::NonDeterminism),
-            Reason::ActivityFails | Reason::ActivityWorkerGone | Reason::ActivityPaused => {
-                Some(Self::FailingActivity)
+            Reason::AppUnreachable | Reason::FunctionFails | Reason::NoEventListener => {
+                Some(Self::StuckFunctions)
             }
+            Reason::Nondeterminism => Some(Self::NonDeterminism),
+            Reason::ActivityFails
+            | Reason::ActivityWorkerGone
+            | Reason::ActivityPaused
+            | Reason::WorkersDiffer => Some(Self::FailingActivity),
             Reason::UnknownWorkflowType
             | Reason::WorkflowCodeFails
             | Reason::WorkflowCodeTimesOut

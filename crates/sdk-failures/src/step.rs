@@ -48,9 +48,11 @@ pub struct Attempt<'e> {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Marker<'e> {
     /// The number of the step among the calls of the workflow's code.
-    call: u32,
+    pub call: u32,
     pub name: String,
     pub attempt: Attempt<'e>,
+    /// When the attempt has started and ended, by the worker's clock alone.
+    pub worker_times: Option<(Millis, Millis)>,
     /// `None` is no limit.
     attempts_max: Option<i32>,
     task_event_id: i64,
@@ -92,6 +94,9 @@ impl<'e> Marker<'e> {
             call,
             name: json["name"].as_str()?.to_owned(),
             attempt,
+            worker_times: json["startedAt"]
+                .as_i64()
+                .map(|at| (at, json["endedAt"].as_i64().unwrap_or(at))),
             attempts_max: count(&json["attempts"]),
             task_event_id: marker.workflow_task_completed_event_id,
             retry_timer: shared_timer.unwrap_or((call, attempt.number)),
@@ -229,8 +234,9 @@ impl<'e> Steps<'e> {
     }
 
     fn record(&mut self, marker: Marker<'e>, worker: &'e str) {
-        let Marker { call, name, attempt, attempts_max, task_event_id, retry_timer, crashes } =
-            marker;
+        let Marker {
+            call, name, attempt, attempts_max, task_event_id, retry_timer, crashes, ..
+        } = marker;
         self.is_small_sdk = true;
         let known = self.by_call.get(&call).and_then(|index| self.all.get_mut(*index));
         let Some(step) =

@@ -87,6 +87,7 @@ pub struct Extras {
     pub growth: api::storage::Settings,
     pub mcp_allows_writes: bool,
     pub is_trial: bool,
+    pub alerting: api::Alerting,
     /// The path under which a proxy shows the web UI. Empty for the root.
     pub ui_path: String,
 }

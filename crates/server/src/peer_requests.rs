@@ -68,6 +68,9 @@ async fn answer(
         }
         Kind::Presence => request.answer(async |asked| node.survey().report_presence(&asked)).await,
         Kind::QueueNames => request.answer(async |asked| node.survey().report_names(&asked)).await,
+        Kind::ActivityTypes => {
+            request.answer(async |asked| node.matching.report_activity_types(&asked)).await
+        }
         Kind::Stranded => request.answer(|asked| frontend.report_stranded(asked)).await,
         Kind::Heartbeats => request.answer(async |asked| frontend.workers.report(&asked)).await,
         Kind::Explanations => request.answer(|asked| frontend.explain_for_peer(asked)).await,

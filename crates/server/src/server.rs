@@ -83,7 +83,7 @@ impl Server {
     async fn start_with_extras(
         mut options: Options,
         store: Arc<dyn Store>,
-        Extras { app_transport, cold, growth, mcp_allows_writes, is_trial, ui_path }: Extras,
+        Extras { app_transport, cold, growth, mcp_allows_writes, is_trial, alerting, ui_path }: Extras,
     ) -> Result<Self, StartError> {
         let pages = start::page_options(&options, ui_path)?;
         let tls = options.tls.take().map(Tls::open).transpose()?;
@@ -108,6 +108,7 @@ impl Server {
             limits: options.settings.limits.clone(),
             history_wait: options.settings.history_wait,
             addresses,
+            alerting,
             tls,
             tracer,
             time_skipping: options.time_skipping.take(),

@@ -219,7 +219,8 @@ impl Serve {
     /// The settings of the server to run, and those of the test server if it is one.
     pub(crate) fn settings(self) -> (Dev, Option<TestServer>) {
         match self {
-            Self::Dev(dev) | Self::Start(dev) => (*dev, None),
+            Self::Dev(dev) => (*dev, None),
+            Self::Start(dev) => (Dev { is_production: true, ..*dev }, None),
             Self::Server(ServerCommand::StartDev(mut dev)) => {
                 dev.in_memory |= dev.places().is_empty();
                 (*dev, None)
@@ -466,6 +467,10 @@ pub(crate) struct Dev {
     #[command(flatten)]
     pub traces: TraceFlags,
 
+    /// The command is `steadfast start`.
+    #[arg(skip)]
+    pub is_production: bool,
+
     /// Flags of Temporal's server that have no effect here.
     #[command(flatten)]
     pub accepted: Accepted,
@@ -512,6 +517,7 @@ impl Dev {
             pings: PingFlags::default(),
             traces: TraceFlags::default(),
             accepted: Accepted::default(),
+            is_production: false,
         }
     }
 

@@ -98,6 +98,8 @@ describers! { |r, to, frontend|
     api::DeleteWorkflowExecutionRequest => to.run(&r.workflow_execution);
     api::ResetWorkflowExecutionRequest => to.run(&r.workflow_execution)
         .value("to event", r.workflow_task_finish_event_id).text("reason", &r.reason);
+    own::ContinueWorkflowRequest => to.detail.text("run", &r.run_id).text("from step", &r.from_step)
+        .flag("forced", r.force).text("reason", &r.reason);
     api::PauseWorkflowExecutionRequest => to.detail.text("run", &r.run_id).text("reason", &r.reason);
     api::UnpauseWorkflowExecutionRequest => to.detail.text("run", &r.run_id).text("reason", &r.reason);
     api::UpdateWorkflowExecutionOptionsRequest => to.run(&r.workflow_execution)

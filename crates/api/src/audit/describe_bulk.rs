@@ -19,7 +19,7 @@ pub(super) fn describe_bulk(
     let action = snapshot.as_ref().map_or_else(|| action.clone(), |it| it.pinned(&action));
     let filter = action.filter.clone().unwrap_or_default();
     to.detail.flag(&verb_word(action.verb()), true).text("state", &selected_states(&action));
-    to.detail.flag("forced", action.force);
+    to.detail.flag("forced", action.force).flag("from the failed step", action.from_failed_step);
     if let Some(total) = snapshot.and_then(|snapshot| snapshot.total) {
         to.detail.value("count", total);
     }
@@ -28,6 +28,7 @@ pub(super) fn describe_bulk(
     for (name, value) in [
         ("queue", &action.job_queue),
         ("function", &action.function_id),
+        ("query", &action.workflow_query),
         ("from step", &action.from_step),
         ("name", &filter.name),
         ("id part", &filter.id),

@@ -1,4 +1,4 @@
-//! The driver of a bulk action. A page of jobs is one call, and each function run is one.
+//! The driver of a bulk action. A page of jobs is one call, and each function run or workflow is one.
 
 use std::convert::Infallible;
 
@@ -89,7 +89,8 @@ impl Driver {
         if targets.is_empty() {
             return Ok(self.end_page(Page { cursor, ..Page::default() }, left, progress).await);
         }
-        let targets = targets.into_iter().map(|found| Target { id: found.id, ..Target::default() });
+        let targets =
+            targets.into_iter().map(|found| Target { id: found.id, run_id: found.run_id });
         let listed = Listed { targets: targets.collect(), cursor };
         Ok(self.journal.record(vec![ChangeKind::Listed(listed)]).await)
     }
@@ -120,21 +121,23 @@ impl Driver {
 
     async fn change_runs(&self, targets: &[Target]) -> Vec<Option<Effect>> {
         let concurrency = self.journal.frontend.limits.batch_concurrency.max(1);
-        let calls: Vec<_> = targets.iter().map(|target| self.change_run(&target.id)).collect();
+        let calls: Vec<_> = targets.iter().map(|target| self.change_run(target)).collect();
         stream::iter(calls).buffered(concurrency).collect().await
     }
 
     /// Tries again as long as a limit or an outage is in the way. `None` if the action is stopped before.
-    async fn change_run(&self, id: &str) -> Option<Effect> {
+    async fn change_run(&self, target: &Target) -> Option<Effect> {
         let mut backoff = BACKOFF;
         loop {
             self.pace.lock().await.tick().await;
             if self.journal.progress().await.is_ok_and(|progress| progress.is_stopping()) {
                 return None;
             }
-            match self.selection.change_run(id, (self.journal.run_id, &self.reason)).await {
+            match self.selection.change_run(target, (self.journal.run_id, &self.reason)).await {
                 Ok(effect) => return Some(effect),
-                Err(error) => tracing::debug!(id, error = error.message, "a bulk action waits"),
+                Err(error) => {
+                    tracing::debug!(id = target.id, error = error.message, "a bulk action waits")
+                }
             }
             backoff.sleep().await;
         }

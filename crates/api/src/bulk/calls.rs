@@ -40,7 +40,7 @@ impl Calls {
             self.frontend.node.quotas.pace_batch(self.namespace.id).await;
         }
         let (metadata, message) = (self.metadata.clone(), request.encode_to_vec().into());
-        let answer = self.frontend.invoke_own_as(metadata, R::METHOD, message).await?;
+        let answer = self.frontend.invoke(R::SERVICE, R::METHOD, metadata, message).await.1?;
         R::Response::decode(answer).map_err(WireError::internal)
     }
 }

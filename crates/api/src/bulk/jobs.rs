@@ -95,6 +95,7 @@ impl Selection {
             cursor: (!at.cursor.is_empty()).then(|| String::from_utf8_lossy(&at.cursor).into()),
             name: filter.name,
             error: filter.error,
+            is_exact_error: filter.is_exact_error,
             id_part: filter.id,
             after: self.snapshot.after.map(millis),
             before: self.snapshot.before.map(millis),
@@ -178,6 +179,7 @@ impl Selection {
 fn target(job: Job) -> BulkTarget {
     let time = Timestamp::from_millis(job.finished_at.unwrap_or(job.added_at)).to_proto();
     BulkTarget {
+        run_id: String::new(),
         id: job.id,
         name: job.name,
         error: job.error.unwrap_or_default(),

@@ -14,6 +14,7 @@ mod replay;
 mod runs;
 mod selection;
 pub(crate) mod start_bulk_action;
+mod workflows;
 
 pub(crate) use self::calls::Calls;
 pub(crate) use self::selection::{Effect, Selection};

@@ -38,5 +38,7 @@ pub(crate) async fn handle(
             preview.encode_to_vec().into()
         },
         sample: preview.sample,
+        left_out_sample: preview.left_out_sample,
+        repeated_steps: preview.repeated_steps,
     })
 }

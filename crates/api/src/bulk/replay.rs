@@ -4,58 +4,81 @@
 
 use std::slice;
 
+use engine::events::event_bus::kept_steps::later_work;
 use engine::events::event_bus::read::{self, Lineage};
 use engine::events::functions::event::INVOKED;
+use engine::explain::may_have_undone;
+use engine::values::time::Timestamp;
 use proto::steadfast::api::v1::bulk_action::Verb;
-use proto::steadfast::api::v1::{FunctionRun, ListFunctionRunsRequest, WorkFilter};
-use text::search::Needle;
+use proto::steadfast::api::v1::{BulkTarget, FunctionRun, FunctionRunStatus, WorkState};
 
 use super::selection::Selection;
 use crate::WireError;
+use crate::function::run_filter;
 
 /// A function may invoke itself without an end. In a chain that has failed, the first parent already decides.
 const ANCESTORS_MAX: usize = 16;
 
 impl Selection {
-    /// Removes the runs whose work another run does. Returns their number.
-    pub(super) async fn leave_out_replayed(
+    /// Removes the runs that a replay only takes with `force`. Returns them, each with the reason.
+    pub(super) async fn leave_out(
         &self,
         runs: &mut Vec<FunctionRun>,
-    ) -> Result<i64, WireError> {
+    ) -> Result<Vec<BulkTarget>, WireError> {
         if self.action.verb() != Verb::Replay || self.action.force || runs.is_empty() {
-            return Ok(0);
+            return Ok(Vec::new());
         }
         // An index row of an earlier version does not name the event.
         for run in runs.iter_mut().filter(|run| run.event_id.is_empty()) {
             let whole = self.describe_run(&run.id).await?.unwrap_or_default();
             (run.event_id, run.event_name) = (whole.event_id, whole.event_name);
         }
-        let (lineages, mut left_out) = (self.lineages(runs).await?, 0);
+        let (lineages, mut left_out) = (self.lineages(runs).await?, Vec::new());
         for (run, lineage) in std::mem::take(runs).into_iter().zip(lineages) {
-            let is_invoked = run.event_name == INVOKED;
-            if !self.was_latest(&run, &lineage)
-                || is_invoked && self.is_invoked_again(lineage.first).await?
-            {
-                left_out += 1;
-            } else {
-                runs.push(run);
+            match self.why_left_out(&run, lineage).await? {
+                Some(error) => {
+                    left_out.push(BulkTarget { id: run.id, error, ..BulkTarget::default() })
+                }
+                None => runs.push(run),
             }
         }
         Ok(left_out)
     }
 
-    async fn lineages(&self, runs: &[FunctionRun]) -> Result<Vec<Lineage>, WireError> {
-        let shards = &self.calls.frontend.node.shards;
-        let stored =
-            shards.read_bus(&self.calls.namespace, |found| read::lineages(runs, found)).await?;
-        let alone =
-            |id: &String| Lineage { first: id.clone(), latest: id.clone(), ..Lineage::default() };
-        Ok(runs.iter().zip(stored).map(|(run, it)| it.unwrap_or_else(|| alone(&run.id))).collect())
+    /// As of the snapshot. After a crash, the action must find the runs that it has replayed, to count them.
+    async fn why_left_out(
+        &self,
+        run: &FunctionRun,
+        lineage: Lineage,
+    ) -> Result<Option<String>, WireError> {
+        let work = lineage.work_at(run, self.snapshot.time);
+        let later = lineage.runs_after(&run.id, self.snapshot.time);
+        let is_repeated = match work.state {
+            _ if run.status() == FunctionRunStatus::Completed => !later.is_empty(),
+            WorkState::Undone => self.selects_any(&later).await?,
+            WorkState::Withdrawn => {
+                return Ok(Some("The application has withdrawn its work.".to_owned()));
+            }
+            WorkState::Done => {
+                return Ok(Some(format!("The run {} has done its work.", work.run_id)));
+            }
+            WorkState::Open | WorkState::Unspecified => true,
+        };
+        if is_repeated || run.event_name == INVOKED && self.is_invoked_again(lineage.first).await? {
+            return Ok(Some("Another run repeats its work.".to_owned()));
+        }
+        if !self.action.from_failed_step {
+            return Ok(None);
+        }
+        let last = self.describe_run(&work.run_id).await?.unwrap_or_default();
+        let catalog = self.calls.frontend.node.functions.apps.catalogs.of(self.calls.namespace.id);
+        let later = later_work(&last, &catalog);
+        Ok((!later.is_empty()).then(|| may_have_undone(&later)))
     }
 
-    /// As of the snapshot. After a crash, the action must find the runs that it has replayed, to count them.
-    fn was_latest(&self, run: &FunctionRun, lineage: &Lineage) -> bool {
-        lineage.latest == run.id || lineage.previous == run.id && lineage.time > self.snapshot.time
+    async fn lineages(&self, runs: &[FunctionRun]) -> Result<Vec<Lineage>, WireError> {
+        let shards = &self.calls.frontend.node.shards;
+        Ok(shards.read_bus(&self.calls.namespace, |found| read::lineages(runs, found)).await?)
     }
 
     /// Whether an ancestor of this run has run again or will, with a new invocation. Only the first run of a lineage knows its parent.
@@ -63,9 +86,11 @@ impl Selection {
         for _ in 0..ANCESTORS_MAX {
             let Some(parent) = self.parent_of(&id).await? else { break };
             let lineage = self.lineages(slice::from_ref(&parent)).await?.pop().unwrap_or_default();
-            let invokes_again = match self.was_latest(&parent, &lineage) {
-                true => self.selects(&parent).await?,
-                false => !self.keeps_result(&lineage.latest, &id).await?,
+            let is_withdrawn =
+                lineage.work_at(&parent, self.snapshot.time).state == WorkState::Withdrawn;
+            let invokes_again = match lineage.runs_after(&parent.id, self.snapshot.time).first() {
+                None => !is_withdrawn && self.selects(&parent),
+                Some(latest) => !self.keeps_result(latest, &id).await?,
             };
             if invokes_again {
                 return Ok(true);
@@ -88,16 +113,26 @@ impl Selection {
         Ok(steps.iter().any(|step| step.is_kept && step.source_id == child))
     }
 
-    /// Whether the action matches this run, and can replay it.
-    async fn selects(&self, run: &FunctionRun) -> Result<bool, WireError> {
-        let catalog = self.calls.frontend.node.functions.apps.catalogs.of(self.calls.namespace.id);
-        let can_run = !run.is_endpoint && catalog.function(&run.function_id).is_some();
-        let filter = self.pinned_filter();
-        if !can_run || !self.allows_id(&run.id) || !Needle::new(&filter.id).is_in(&run.id) {
-            return Ok(false);
+    async fn selects_any(&self, ids: &[String]) -> Result<bool, WireError> {
+        for id in ids {
+            if self.describe_run(id).await?.is_some_and(|run| self.selects(&run)) {
+                return Ok(true);
+            }
         }
-        let filter = Some(WorkFilter { id: run.id.clone(), ..filter });
-        let request = ListFunctionRunsRequest { filter, ..self.list_request(1) };
-        Ok(!self.calls.call(request).await?.runs.is_empty())
+        Ok(false)
+    }
+
+    /// Whether the action matches this whole run, and can replay it.
+    fn selects(&self, run: &FunctionRun) -> bool {
+        let (action, node) = (&self.action, &self.calls.frontend.node);
+        let catalog = node.functions.apps.catalogs.of(self.calls.namespace.id);
+        let closed = run.close_time.as_ref().map(Timestamp::from_proto);
+        !run.is_endpoint
+            && catalog.function(&run.function_id).is_some()
+            && (action.function_id.is_empty() || action.function_id == run.function_id)
+            && run.status == action.run_status
+            && closed.is_some_and(|closed| self.snapshot.covers(closed))
+            && self.allows_id(&run.id)
+            && run_filter::matches(&self.pinned_filter(), run)
     }
 }

@@ -1,11 +1,12 @@
 //! The function runs of a bulk action.
 
+use engine::events::event_bus::kept_steps::has_step;
 use engine::events::function_run::endpoint::SCHEMES;
 use engine::events::function_run::listed::form_of;
 use engine::events::functions::json::error_text;
 use engine::values::time::Timestamp;
-use engine::workflows::batch::Position;
 use engine::workflows::batch::bulk::{leads_to_stuck, status_word};
+use engine::workflows::batch::{Position, Target};
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{BulkTarget, FunctionRun, FunctionRunStatus, WorkFilter};
@@ -15,9 +16,10 @@ use uuid::Uuid;
 
 use super::selection::{Effect, Found, Selection};
 use crate::WireError;
+use crate::function::rerun::with_step;
 
 /// One call reads this many runs by their ids.
-const DESCRIBED_MAX: usize = 25;
+pub(super) const DESCRIBED_MAX: usize = 25;
 /// The step of a replay must be in one of this many runs.
 const STEP_SEARCHED: usize = 100;
 
@@ -40,8 +42,9 @@ impl Selection {
     /// `None` if there is no such run.
     pub(super) async fn describe_run(&self, id: &str) -> Result<Option<FunctionRun>, WireError> {
         let (namespace, function_run_id) = (self.calls.namespace(), id.to_owned());
-        match self.calls.call(own::DescribeFunctionRunRequest { namespace, function_run_id }).await
-        {
+        let request =
+            own::DescribeFunctionRunRequest { namespace, function_run_id, ..Default::default() };
+        match self.calls.call(request).await {
             Err(error) if error.code == Code::NotFound => Ok(None),
             described => Ok(described?.run),
         }
@@ -85,21 +88,18 @@ impl Selection {
     /// Refuses a step that none of the first runs has. It is probably mistyped.
     pub(super) async fn check_step(&self) -> Result<(), WireError> {
         let wanted = &self.action.from_step;
-        if wanted.is_empty() {
+        if wanted.is_empty() || self.action.verb() != Verb::Replay {
             return Ok(());
         }
         let targets = self.find(&Position::default(), STEP_SEARCHED).await?.targets;
         let mut names = Vec::new();
         for target in &targets {
             let run = self.describe_run(&target.id).await?.unwrap_or_default();
-            // A step that was still being retried is only among the attempts.
-            if run.attempts.iter().any(|it| it.step_id == *wanted || it.step_name == *wanted) {
+            let run = with_step(&self.calls.frontend, &self.calls.namespace, run, wanted).await?;
+            if has_step(&run, wanted) {
                 return Ok(());
             }
             for step in run.steps {
-                if step.id == *wanted || step.name == *wanted {
-                    return Ok(());
-                }
                 if names.len() < 10 && !names.contains(&step.name) {
                     names.push(step.name);
                 }
@@ -120,6 +120,8 @@ impl Selection {
         if self.is_named() {
             return self.get_runs(at, limit.min(DESCRIBED_MAX)).await;
         }
+        // Each of these runs is read with its steps.
+        let limit = if self.action.from_failed_step { limit.min(DESCRIBED_MAX) } else { limit };
         let request = own::ListFunctionRunsRequest {
             only_stuck: self.action.only_stuck,
             filter: Some(self.pinned_filter()),
@@ -133,9 +135,9 @@ impl Selection {
         let next = (!cursor.is_empty()).then(|| Position { cursor, ..Position::default() });
         let mut runs = page.runs;
         runs.retain(|run| !self.needs_request(run) && self.allows_id(&run.id));
-        let left_out = self.leave_out_replayed(&mut runs).await?;
+        let left_out = self.leave_out(&mut runs).await?;
         let targets = runs.into_iter().map(target).collect();
-        Ok(Found { targets, next, progress, left_out, misfit: None })
+        Ok(Found { targets, next, progress, left_out, ..Found::default() })
     }
 
     /// Only a new request runs a durable endpoint again.
@@ -153,7 +155,7 @@ impl Selection {
                 Err(why) => found.misfit = found.misfit.or(Some(format!("the run {id:?} {why}"))),
             }
         }
-        found.left_out = self.leave_out_replayed(&mut runs).await?;
+        found.left_out = self.leave_out(&mut runs).await?;
         found.targets = runs.into_iter().map(target).collect();
         let is_old = |time: &proto::Timestamp| Timestamp::from_proto(time).0 <= self.snapshot.time;
         found.targets.retain(|target| target.time.as_ref().is_none_or(is_old));
@@ -177,16 +179,18 @@ impl Selection {
         }
     }
 
-    /// Cancels or replays a run for the batch operation `run_id`. A repeat has no further effect, and the same result.
+    /// Cancels, replays or continues a run for the batch operation `run_id`. A repeat has no further effect, and the same result.
     ///
     /// # Errors
     /// The call may succeed later.
     pub(crate) async fn change_run(
         &self,
-        id: &str,
+        target: &Target,
         (run_id, reason): (Uuid, &str),
     ) -> Result<Effect, WireError> {
+        let id = &target.id;
         let changed = match self.action.verb() {
+            Verb::Continue => self.continue_workflow(target, run_id, reason).await,
             Verb::Replay => self.replay(id, run_id).await,
             _ => self.cancel(id, reason).await,
         };
@@ -207,6 +211,7 @@ impl Selection {
             from_step: self.action.from_step.clone(),
             request_id: format!("{run_id}/{id}"),
             only_if_latest: !self.action.force,
+            from_failed_step: self.action.from_failed_step,
         };
         self.calls.call(request).await.map(|_| Effect::Done)
     }
@@ -268,5 +273,5 @@ impl Selection {
 
 fn target(run: FunctionRun) -> BulkTarget {
     let time = run.close_time.or(run.create_time);
-    BulkTarget { id: run.id, name: run.event_name, error: run.error, time }
+    BulkTarget { id: run.id, name: run.event_name, error: run.error, time, ..BulkTarget::default() }
 }

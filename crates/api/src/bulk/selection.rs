@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use engine::workflows::batch::bulk::is_about_jobs;
 use engine::workflows::batch::{Position, Preview, Snapshot};
-use proto::steadfast::api::v1::{BulkAction, BulkTarget, SearchProgress};
+use engine::workflows::continuation::add_repeated;
+use proto::steadfast::api::v1::bulk_action::Verb;
+use proto::steadfast::api::v1::{BulkAction, BulkTarget, RepeatedStep, SearchProgress};
 use tokio::time::Instant;
 
 use super::calls::Calls;
@@ -29,8 +31,10 @@ pub(crate) struct Found {
     /// `None` at the end.
     pub(crate) next: Option<Position>,
     pub(super) progress: SearchProgress,
-    /// How many more runs a replay would take with `force`.
-    pub(super) left_out: i64,
+    /// The runs that only `force` takes, each with the reason.
+    pub(super) left_out: Vec<BulkTarget>,
+    /// What runs again in the workflows among the targets.
+    pub(super) repeated: Vec<RepeatedStep>,
     /// Why the action cannot apply to one of the ids that it names.
     pub(super) misfit: Option<String>,
 }
@@ -72,9 +76,13 @@ impl Selection {
         is_about_jobs(&self.action)
     }
 
-    /// Refuses a queue or a function that does not exist.
+    /// Refuses a queue, a function or a workflow that does not exist.
     pub(super) async fn check_source(&self) -> Result<(), WireError> {
-        if self.is_about_jobs() { self.check_queue().await } else { self.check_function().await }
+        match self.action.verb() {
+            Verb::Continue => self.check_workflows().await,
+            _ if self.is_about_jobs() => self.check_queue().await,
+            _ => self.check_function().await,
+        }
     }
 
     /// Whether the targets can be read by their ids, without a search.
@@ -110,9 +118,10 @@ impl Selection {
         limit: usize,
         oldest_first: bool,
     ) -> Result<Found, WireError> {
-        let mut found = match self.is_about_jobs() {
-            true => self.find_jobs(at, limit, oldest_first).await?,
-            false => self.find_runs(at, limit).await?,
+        let mut found = match self.action.verb() {
+            Verb::Continue => self.find_workflows(at, limit).await?,
+            _ if self.is_about_jobs() => self.find_jobs(at, limit, oldest_first).await?,
+            _ => self.find_runs(at, limit).await?,
         };
         found.targets.retain(|target| self.allows_id(&target.id) && self.snapshot.admits(target));
         Ok(found)
@@ -140,7 +149,11 @@ impl Selection {
             }
             found.targets.into_iter().for_each(|target| preview.add(target, is_newest_first));
             preview.examined = preview.examined.saturating_add(found.progress.examined);
-            preview.left_out = preview.left_out.saturating_add(found.left_out);
+            found.left_out.into_iter().for_each(|run| preview.leave_out(run));
+            found
+                .repeated
+                .into_iter()
+                .for_each(|step| add_repeated(&mut preview.repeated_steps, step));
             match found.next {
                 Some(next) => preview.position = next,
                 None => preview.snapshot.total = preview.snapshot.total.or(Some(preview.count)),

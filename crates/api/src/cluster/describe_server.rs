@@ -33,6 +33,7 @@ pub(crate) async fn handle(
         ui_address: frontend.addresses.ui.map_or_else(String::new, |address| address.to_string()),
         ui_url: frontend.addresses.ui_url.clone().unwrap_or_default(),
         grpc_address: frontend.addresses.grpc.to_string(),
+        lacks_alert_receiver: frontend.alerting.lacks_receiver,
         http_address: frontend.addresses.http.to_string(),
     })
 }

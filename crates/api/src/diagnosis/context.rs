@@ -35,6 +35,7 @@ use proto::temporal::api::workflowservice::v1::QueryWorkflowRequest;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use crate::workflow::continuation::Planned;
 use crate::{Frontend, Metadata, WireError};
 
 /// How many children are asked in each generation, for each parent. The first generation is wide: one child of many may be
@@ -137,7 +138,8 @@ impl Diagnosis<'_> {
     pub(crate) fn sound_server(self) -> ExplainContext {
         let limits = &self.frontend.limits;
         let history_max = (limits.history_count_error, limits.history_size_error);
-        ExplainContext { history_max, ..self.inquiry.survey.server() }
+        let backlog_age_max = Some(self.frontend.alerting.backlog_age);
+        ExplainContext { history_max, backlog_age_max, ..self.inquiry.survey.server() }
     }
 
     /// Adds what the other nodes have said about themselves meanwhile.
@@ -217,6 +219,13 @@ impl Diagnosis<'_> {
             if depth == 0 && workflow.has_long_history(&diagnosis) {
                 let latest = self.latest_events(id, run_id, 0, CONTENTS_PAGES_MAX).await;
                 diagnosis.contents = Contents::read(&latest);
+            }
+            if depth == 0 && workflow.may_be_continued() {
+                let planned = Planned::read(self.frontend, self.namespace, (id, run_id), "").await;
+                diagnosis.continuable = planned.map(Planned::continuable).unwrap_or_default();
+            }
+            if depth == 0 && workflow.unknown_activities().next().is_some() {
+                diagnosis.differences = self.inquiry.survey.differences(self.namespace.id).await;
             }
             if workflow.has_just_continued(server.now) {
                 diagnosis.earlier_runs = self.earlier_runs(id).await.unwrap_or_default();

@@ -9,12 +9,14 @@ use engine::Namespace;
 use engine::events::event_bus::read;
 use engine::events::function_run::listed::{self, STUCK_REASONS, problem_name};
 use engine::execution::Kind;
+use engine::explain::unheard::UnheardEvents;
+use engine::explain::work_type::Category;
 use engine::explain::{ExplainContext, function};
 use engine::search::search_attributes::PROBLEM;
 use engine::values::time::Timestamp;
 use node::Node;
 use node::visibility::{count_groups, kind_is, open};
-use proto::steadfast::api::v1::{self as own, Reason};
+use proto::steadfast::api::v1::{self as own, Reason, WorkState};
 use store::{Column, Filter, SearchAttributeType, Value};
 use uuid::Uuid;
 
@@ -25,8 +27,11 @@ use crate::WireError;
 /// A line is listed when it has lasted this long.
 const LINE_LISTED_AFTER: Duration = Duration::from_secs(5);
 
-/// A failure of more runs than these pages have stays listed after their replay.
-const REPLAYED_PAGES: [usize; 3] = [10, 990, 4000];
+/// How many runs of one failure are asked for the state of their work.
+const UNDONE_PAGE: usize = 1000;
+const UNDONE_PAGES_MAX: usize = 20;
+/// How many names of events without a listener are reported.
+const UNHEARD_MAX: usize = 20;
 
 pub(crate) fn has_problem(reasons: &[Reason]) -> Filter {
     let column = Column::Attribute(PROBLEM.into(), SearchAttributeType::Keyword);
@@ -115,6 +120,11 @@ impl Diagnosis<'_> {
             problems.listed.push(Listed { workflow_type: id.clone(), problem });
         }
         let held_back = self.add_held_back(server.now, &mut problems).await;
+        let unheard = self.unheard_events(None).await;
+        let row =
+            |it: &UnheardEvents| Listed { workflow_type: String::new(), problem: it.problem() };
+        problems.listed.extend(unheard.iter().flatten().map(row));
+        let held_back = held_back.and(unheard.map(drop));
         match self.damaged_rows().await? {
             Some(damage) => {
                 problems.listed.insert(0, damage);
@@ -125,29 +135,53 @@ impl Diagnosis<'_> {
         Ok(problems)
     }
 
-    /// Whether later runs have taken over the work of all runs that match a filter.
-    pub(super) async fn are_replayed(self, filter: &Filter) -> Result<bool, WireError> {
+    /// How many of `count` failed runs stand for undone work, one for each event. Those beyond the pages count as undone.
+    pub(super) async fn undone_count(self, filter: &Filter, count: u64) -> Result<u64, WireError> {
         let (node, mut after) = (&self.frontend.node, None::<Vec<u8>>);
-        for size in REPLAYED_PAGES {
-            let page =
-                node.store.list(self.namespace.id, filter, &[], after.as_deref(), size).await?;
+        if !node.shards.read_bus(self.namespace, read::has_lineages).await? {
+            return Ok(count);
+        }
+        let (mut read_count, mut undone) = (0, BTreeSet::new());
+        for _ in 0..UNDONE_PAGES_MAX {
+            let page = node
+                .store
+                .list(self.namespace.id, filter, &[], after.as_deref(), UNDONE_PAGE)
+                .await?;
             let runs = Vec::from_iter(page.rows.iter().map(|(key, row)| own::FunctionRun {
                 id: key.id.to_string(),
                 function_id: row.workflow_type.to_string(),
+                status: row.status,
                 event_id: listed::Listed::of_memo(&row.memo).unwrap_or_default().event_id,
                 ..own::FunctionRun::default()
             }));
             let lineages =
                 node.shards.read_bus(self.namespace, |found| read::lineages(&runs, found)).await?;
-            let are_replayed = runs.iter().zip(lineages).all(|(run, lineage)| {
-                lineage.is_some_and(|lineage| lineage.successor_of(&run.id).is_some())
-            });
-            if !are_replayed || page.next.is_none() {
-                return Ok(are_replayed);
-            }
+            read_count += runs.len() as u64;
+            let pairs = runs.iter().zip(lineages);
+            let is_undone = |(run, it): &(&own::FunctionRun, read::Lineage)| {
+                it.work(run).state == WorkState::Undone
+            };
+            undone.extend(pairs.filter(is_undone).map(|(_, lineage)| lineage.first));
             after = page.next;
+            if after.is_none() {
+                return Ok(undone.len() as u64);
+            }
         }
-        Ok(false)
+        Ok(count.saturating_sub(read_count) + undone.len() as u64)
+    }
+
+    /// The names of events that nothing has listened to and that nobody has marked as expected, the most frequent first.
+    pub(crate) async fn unheard_events(
+        self,
+        name: Option<&str>,
+    ) -> Result<Vec<UnheardEvents>, WireError> {
+        let (node, id) = (&self.frontend.node, self.namespace.id);
+        let mut all =
+            node.shards.read_bus(self.namespace, |found| read::unheard(name, found)).await?;
+        all.retain(|it| !node.expected_errors.of(id, &Category::Event.named(&it.name)).has_any());
+        all.sort_by_key(|it| std::cmp::Reverse(it.count));
+        let catalog = node.functions.apps.catalogs.of(id);
+        Ok(all.into_iter().take(UNHEARD_MAX).map(|it| UnheardEvents::new(it, &catalog)).collect())
     }
 
     async fn damaged_rows(self) -> Result<Option<Listed>, WireError> {

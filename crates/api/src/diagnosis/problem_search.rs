@@ -8,7 +8,7 @@ use engine::Namespace;
 use engine::execution::{Kind, job_queue};
 use engine::explain::problem::Group;
 use engine::explain::work_type::{Category, WorkType};
-use engine::explain::{ExplainContext, expected, problem};
+use engine::explain::{ExplainContext, expected, problem, workers_differ};
 use engine::search::search_attributes::{CRON, PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR};
 use engine::values::spelling::camel;
 use engine::values::time::Timestamp;
@@ -110,7 +110,7 @@ impl ProblemKind {
     }
 }
 
-/// Task queues without a worker and job queues whose jobs keep workflows waiting, and how many workflows wait there in total.
+/// Task queues whose workers differ or are missing, job queues whose jobs keep workflows waiting, and how many workflows wait there in total.
 pub fn unserved_problems<'a>(
     frontend: &'a Arc<Frontend>,
     survey: &'a Survey,
@@ -129,6 +129,9 @@ pub fn unserved_problems<'a>(
         });
         let mut problems: Vec<_> = queues.chain(lost).collect();
         problems.sort_by_key(|problem| std::cmp::Reverse(problem.count));
+        let differences = survey.differences(namespace).await;
+        let of_queues = differences.chunk_by(|one, other| one.task_queue == other.task_queue);
+        problems.splice(0..0, of_queues.filter_map(workers_differ::problem));
         (problems, i64::try_from(counted.workflows).unwrap_or(i64::MAX))
     })
 }
@@ -274,16 +277,13 @@ impl Diagnosis<'_> {
                 Ok(Problems { is_complete: found.is_complete && apps.is_complete, ..found })
             }
             ProblemKind::FailedFunctions => {
-                let status = WorkflowExecutionStatus::Failed;
-                let ended = Filter::And(vec![kind_is(Kind::FunctionRun), ended(status, None)]);
-                let mut found = self.new_failures(status, ended, server.now, max, kind).await?;
-                for Listed { workflow_type, problem } in &mut found.listed {
-                    // The problems for too many errors speak of workflows.
-                    if problem.function_id.is_empty() {
-                        *problem = problem::many_function_failures(workflow_type, problem.count);
-                    }
-                }
-                Ok(found)
+                let mut found =
+                    self.failed_functions(WorkflowExecutionStatus::Failed, server.now, max).await?;
+                let timed_out = self
+                    .failed_functions(WorkflowExecutionStatus::Canceled, server.now, max)
+                    .await?;
+                found.listed.extend(timed_out.listed);
+                Ok(Problems { is_complete: found.is_complete && timed_out.is_complete, ..found })
             }
             ProblemKind::JobQueues => {
                 let JobProblems { problems, is_complete, changes_at } =
@@ -296,6 +296,28 @@ impl Diagnosis<'_> {
                 })
             }
         }
+    }
+
+    /// Of the canceled runs, only those that have timed out have a problem.
+    async fn failed_functions(
+        self,
+        status: WorkflowExecutionStatus,
+        now: Timestamp,
+        max: usize,
+    ) -> Result<Problems, WireError> {
+        let ended = Filter::And(vec![kind_is(Kind::FunctionRun), ended(status, None)]);
+        let mut found =
+            self.new_failures(status, ended, now, max, ProblemKind::FailedFunctions).await?;
+        for Listed { workflow_type, problem } in &mut found.listed {
+            // The problems for too many errors speak of workflows.
+            if problem.function_id.is_empty() {
+                *problem = problem::many_function_failures(workflow_type, problem.count);
+            }
+            if status == WorkflowExecutionStatus::Canceled {
+                problem.set_reason(Reason::TimedOut);
+            }
+        }
+        Ok(found)
     }
 
     async fn stuck(self, server: &ExplainContext, max: usize) -> Result<Problems, WireError> {
@@ -350,23 +372,35 @@ impl Diagnosis<'_> {
         let recent = Filter::And(vec![ended.clone(), closed_recently(status, now)]);
         let (mut groups, mut problems) = match kind {
             // These runs have one problem and no activity, and each attribute costs a lookup for each run.
-            ProblemKind::FailedFunctions => self.groups_by(recent, &[Column::WorkflowType]).await?,
-            _ => self.groups(recent).await?,
+            ProblemKind::FailedFunctions => {
+                self.groups_by(recent.clone(), &[Column::WorkflowType]).await?
+            }
+            _ => self.groups(recent.clone()).await?,
         };
+        // Failures that outlast the retention must not keep an error that has come back from being reported.
+        let value = Value::Int(now.before(self.namespace.retention.max(RECENT_FOR)).0);
+        let is_retained = Filter::Compare { column: Column::CloseTime, op: Comparison::Ge, value };
+        let ended = Filter::And(vec![ended, is_retained]);
         groups.retain(|it| !self.is_expected(kind, &it.group));
         for (index, counted) in groups.iter().enumerate() {
             if index == EXAMINED_MAX || problems.listed.len() > max {
                 problems.is_complete = false;
                 break;
             }
-            let (group, filter) = (&counted.group, counted.filter(ended.clone()));
-            let first = self.first(filter.clone(), Column::CloseTime).await?;
+            let group = &counted.group;
+            let first = self.first(counted.filter(ended.clone()), Column::CloseTime).await?;
             let Some(first) = first.filter(|(_, at)| *at >= now.before(RECENT_FOR)) else {
                 continue;
             };
             let problem = match kind {
-                ProblemKind::FailedFunctions if self.are_replayed(&filter).await? => continue,
-                ProblemKind::FailedFunctions => problem::new_function_failure(group, first),
+                ProblemKind::FailedFunctions => {
+                    match self.undone_count(&counted.filter(recent.clone()), group.count).await? {
+                        0 => continue,
+                        count => {
+                            problem::new_function_failure(&Group { count, ..group.clone() }, first)
+                        }
+                    }
+                }
                 _ => problem::new_failure(group, first),
             };
             let error_key = expected::key_of(&work_type_of(kind, group), &group.error);

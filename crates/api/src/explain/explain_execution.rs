@@ -12,6 +12,7 @@ use proto::steadfast::api::v1::{
 use tonic::Code;
 
 use crate::diagnosis::context::{Diagnosis, Inquiry};
+use crate::diagnosis::problem_search::unserved_problems;
 use crate::{Call, WireError, validate};
 
 pub(crate) async fn handle(
@@ -61,6 +62,17 @@ async fn execution(
     }
     if !request.function_id.is_empty() {
         return diagnosis.function(&request.function_id, server).await;
+    }
+    if !request.event_name.is_empty() {
+        let unheard = diagnosis.unheard_events(Some(&request.event_name)).await?;
+        return Ok(explain::unheard::explain(unheard.first()));
+    }
+    if !request.task_queue.is_empty() {
+        let Diagnosis { frontend, namespace, inquiry, .. } = diagnosis;
+        let (mut problems, _) =
+            unserved_problems(frontend, &inquiry.survey, namespace.id, server.now).await;
+        problems.retain(|problem| problem.task_queue == request.task_queue);
+        return Ok(explain::workers_differ::task_queue(problems));
     }
     let ids = (&*request.workflow_id, &*request.activity_id, &*request.schedule_id);
     let explanation = match ids {

@@ -161,6 +161,7 @@ mod tests {
     use base::sync::lock;
     use engine::execution::Kind;
     use engine::search::search_attributes::{PROBLEM, PROBLEM_ERROR};
+    use node::registry::namespaces::Record;
     use node::visibility::RECENT_FOR;
     use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
     use store::{AttributeValue, Batch, Bytes, ExecutionKey, NewRecord, Row, Store as _, Write};
@@ -184,6 +185,8 @@ mod tests {
         let store = Arc::new(FaultyStore::default());
         let (env, _) = env_without_drivers(store.clone()).await;
         let namespace = env.frontend.namespaces.by_name("default").unwrap().namespace.id;
+        let keep_for_a_week = |record: &mut Record| record.retention_s = 7 * RECENT_FOR.as_secs();
+        env.frontend.namespaces.adjust(namespace, keep_for_a_week).await.unwrap();
         let now = env.frontend.node.clock.now();
         let writes = failures.into_iter().enumerate().map(|(index, (workflow_type, error))| {
             let time = if index < old_count { now.before(RECENT_FOR * 2) } else { now }.0;

@@ -50,7 +50,12 @@ pub(crate) async fn send(
     let unknown_fields = unknown.into_iter().take(UNKNOWN_NAMED).cloned().collect();
     let dropped = BTreeSet::from_iter(events.iter().flat_map(|event| &event.dropped_fields));
     let dropped_fields = dropped.into_iter().take(UNKNOWN_NAMED).cloned().collect();
+    let names = events.iter().filter(|event| event.function_id.is_empty()).map(|event| &event.name);
+    let catalog = frontend.node.functions.apps.catalogs.of(namespace.id);
+    let unheard = BTreeSet::from_iter(names).into_iter().filter(|name| !catalog.listens_to(name));
+    let unheard_names = unheard.take(UNKNOWN_NAMED).cloned().collect();
     Ok(own::SendEventsResponse {
+        unheard_names,
         dropped_fields,
         failing_rules,
         unknown_fields,

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use base::backoff::Backoff;
 use engine::Namespace;
-use engine::events::event_bus::Request;
-use engine::events::event_bus::read::is_starting;
+use engine::events::event_bus::read::{is_starting, lineages};
+use engine::events::event_bus::{Request, Work};
 use engine::events::function_run::answer::RESULT_MAX;
 use engine::events::function_run::endpoint::SCHEMES;
 use engine::events::function_run::{Input, State};
@@ -86,9 +86,23 @@ async fn once_started<T, F: Future<Output = Result<T, CallError>>>(
 pub(crate) async fn describe(
     Call { frontend, request, namespace, .. }: Call<own::DescribeFunctionRunRequest>,
 ) -> Result<own::DescribeFunctionRunResponse, WireError> {
-    Ok(own::DescribeFunctionRunResponse {
-        run: Some(read(&frontend, &namespace, &request.function_run_id, State::describe).await?),
-    })
+    let run = read(&frontend, &namespace, &request.function_run_id, State::describe).await?;
+    let work = match request.includes_work_state {
+        true => work_of(&frontend, &namespace, &run).await?,
+        false => Work::default(),
+    };
+    Ok(own::DescribeFunctionRunResponse { run: Some(run), work_state: work.state.into() })
+}
+
+/// The work of the run's event.
+pub(super) async fn work_of(
+    frontend: &Frontend,
+    namespace: &Arc<Namespace>,
+    run: &own::FunctionRun,
+) -> Result<Work, WireError> {
+    let runs = std::slice::from_ref(run);
+    let lineages = frontend.node.shards.read_bus(namespace, |found| lineages(runs, found)).await?;
+    Ok(lineages.first().map(|lineage| lineage.work(run)).unwrap_or_default())
 }
 
 /// A run, from whichever node has it.
@@ -100,6 +114,7 @@ pub(super) async fn described(
     let request = own::DescribeFunctionRunRequest {
         namespace: namespace.name.to_string(),
         function_run_id: id.to_owned(),
+        includes_work_state: false,
     };
     Ok(call(frontend, request).await?.run.unwrap_or_default())
 }

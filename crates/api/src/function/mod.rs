@@ -12,7 +12,7 @@ pub(crate) mod limit_rules;
 pub(crate) mod of_sdk;
 pub(crate) mod pause;
 pub(crate) mod rerun;
-mod run_filter;
+pub(crate) mod run_filter;
 pub(crate) mod run_list;
 mod why;
 

@@ -3,15 +3,18 @@
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::events::event_bus::{Request, Rerun, read};
+use engine::events::event_bus::kept_steps::{Beginning, has_step, later_work};
+use engine::events::event_bus::{Request, Rerun, Work, read};
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
-use proto::steadfast::api::v1::{FunctionRun, FunctionRunStatus as Status, FunctionStep};
+use proto::steadfast::api::v1::{
+    FunctionRun, FunctionRunStatus as Status, FunctionStep, WorkState,
+};
 use tonic::Code;
 
 use super::ask_bus;
-use super::function_runs::described;
+use super::function_runs::{described, work_of};
 use crate::{Call, Frontend, WireError};
 
 /// A function may invoke itself without an end.
@@ -31,16 +34,44 @@ pub(crate) async fn handle(
     if !frontend.node.functions.apps.have_function(namespace.id, &run.function_id).await? {
         return Err(WireError::failed_precondition("The app no longer has this function."));
     }
-    let invocations = Vec::from_iter(failed_invocations(&run));
-    let mut rerun = Box::new(Rerun::new(run, &request.from_step, request.request_id)?);
-    rerun.only_if_latest = request.only_if_latest;
-    follow_invocations(&frontend, &namespace, invocations, &mut rerun).await?;
+    let beginning = match (&*request.from_step, request.from_failed_step) {
+        ("", false) => Beginning::Start,
+        ("", true) => Beginning::FailedStep,
+        (step, false) => Beginning::Step(step),
+        _ => return Err(WireError::invalid("Set either from_step or from_failed_step.")),
+    };
+    let (is_replay, catalog) =
+        (request.only_if_latest, frontend.node.functions.apps.catalogs.of(namespace.id));
+    let run =
+        if is_replay { with_results(&frontend, &namespace, run, beginning).await? } else { run };
+    let later = later_work(&run, &catalog);
+    if is_replay && beginning == Beginning::FailedStep && !later.is_empty() {
+        return Err(WireError::failed_precondition(format!(
+            "{} Replay it from the start, or force the replay.",
+            engine::explain::may_have_undone(&later)
+        )));
+    }
+    let mut rerun = Box::new(Rerun::new(&run, beginning, request.request_id.clone())?);
+    rerun.only_if_latest = is_replay;
+    if is_replay {
+        rerun.keep_idempotent(&run, &catalog)?;
+    }
+    follow_invocations(&frontend, &namespace, failed_invocations(&run).collect(), &mut rerun)
+        .await?;
     let mut response = ask_bus(&frontend, &namespace, Request::Rerun(rerun)).await?;
     if let Some(id) = response.invoked_rerun {
         return Err(refusal(&id, WAIT));
     }
-    if let Some(later) = response.later_run {
-        let text = format!("The later run {later} has got the same events.");
+    if let Some(Work { state, run_id }) = response.work {
+        let text = match state {
+            WorkState::Withdrawn => {
+                format!("The application has withdrawn the work of the run {run_id}.")
+            }
+            _ if run_id == run.id => {
+                "The run has not ended, or a later run has got the same events.".to_owned()
+            }
+            _ => format!("The later run {run_id} has got the same events."),
+        };
         return Err(WireError::new(Code::AlreadyExists, text));
     }
     let id = response.ids.pop().ok_or_else(|| {
@@ -49,6 +80,47 @@ pub(crate) async fn handle(
         )
     })?;
     Ok(own::RerunFunctionResponse { function_run_id: id })
+}
+
+/// The run of the same work whose results a replay keeps. A later run may have got further, and an earlier one may have the step.
+async fn with_results(
+    frontend: &Arc<Frontend>,
+    namespace: &Arc<Namespace>,
+    run: FunctionRun,
+    beginning: Beginning<'_>,
+) -> Result<FunctionRun, WireError> {
+    match beginning {
+        Beginning::Start => Ok(run),
+        Beginning::Step(step) => with_step(frontend, namespace, run, step).await,
+        Beginning::FailedStep => match work_of(frontend, namespace, &run).await? {
+            Work { state: WorkState::Undone, run_id } if run_id != run.id => {
+                described(frontend, namespace, &run_id).await
+            }
+            _ => Ok(run),
+        },
+    }
+}
+
+/// The run, or the latest of the runs that it repeats, that has reached a step. The run itself if none has.
+pub(crate) async fn with_step(
+    frontend: &Arc<Frontend>,
+    namespace: &Namespace,
+    run: FunctionRun,
+    step: &str,
+) -> Result<FunctionRun, WireError> {
+    let mut id = run.rerun_of.clone();
+    for _ in 0..DEPTH_MAX {
+        if id.is_empty() || has_step(&run, step) {
+            break;
+        }
+        match described(frontend, namespace, &id).await {
+            Ok(earlier) if has_step(&earlier, step) => return Ok(earlier),
+            Ok(earlier) => id = earlier.rerun_of,
+            Err(error) if error.code == Code::NotFound => break,
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(run)
 }
 
 /// Those that have failed or timed out, and those that a cancel has left open.
@@ -141,12 +213,11 @@ async fn latest_run(
     let (function_id, event_id) = (step.target.clone(), step.event_id.clone());
     let invoked = [FunctionRun { function_id, event_id, ..FunctionRun::default() }];
     let found = frontend.node.shards.read_bus(namespace, |found| read::lineages(&invoked, found));
-    let rerun = found
-        .await?
-        .pop()
-        .flatten()
-        .filter(|it| it.latest != it.first)
-        .map(|lineage| lineage.latest);
+    let lineage = found.await?.pop().unwrap_or_default();
+    // If an earlier rerun has completed, a later one that was canceled does not count.
+    let done =
+        lineage.runs.iter().find(|run| run.state() == WorkState::Done).map(|run| run.id.clone());
+    let rerun = (lineage.latest != lineage.first).then(|| done.unwrap_or(lineage.latest));
     match described(frontend, namespace, rerun.as_ref().unwrap_or(&step.source_id)).await {
         // A rerun is newer than the parent, so it has not expired. Its start is on its way.
         Err(error) if error.code == Code::NotFound => {

@@ -38,6 +38,8 @@ impl Candidate {
             event_id: shown.event_id,
             error: shown.error,
             is_stuck: shown.is_stuck,
+            is_withdrawn: shown.is_withdrawn,
+            has_timed_out: shown.has_timed_out,
             ..own::FunctionRun::default()
         };
         Self { run, listed, has_text: false }
@@ -68,12 +70,21 @@ fn is_in_event(text: &Needle, event: &str) -> bool {
     text.is_in_json(data_of(event.as_bytes())) || id().is_some_and(|id| text.is_in(&id))
 }
 
+/// Whether a whole run matches a filter, apart from its times.
+pub(crate) fn matches(filter: &own::WorkFilter, run: &own::FunctionRun) -> bool {
+    let wanted = Wanted::new(filter);
+    let mut candidate = Candidate { run: run.clone(), listed: None, has_text: false };
+    candidate.complete(run.clone(), &wanted.text);
+    wanted.fits_without_text(run) && (wanted.text.is_empty() || wanted.finds_text(&candidate))
+}
+
 /// The parts of a filter that the store does not apply.
 pub(super) struct Wanted {
     name: String,
     id: Needle,
     error: Needle,
     form: String,
+    is_exact_error: bool,
     pub(super) text: Needle,
 }
 
@@ -85,6 +96,7 @@ impl Wanted {
             id: Needle::new(id),
             error: Needle::new(error),
             form: error.clone(),
+            is_exact_error: filter.is_exact_error,
             text: Needle::new(text),
         }
     }
@@ -95,15 +107,17 @@ impl Wanted {
     }
 
     fn needs_memo(&self) -> bool {
-        !(self.name.is_empty() && self.error.is_empty() && self.text.is_empty())
+        self.is_exact_error
+            || !(self.name.is_empty() && self.error.is_empty() && self.text.is_empty())
     }
 
     pub(super) fn fits_without_text(&self, run: &own::FunctionRun) -> bool {
-        let fits_error =
-            || self.error.matches_error(&run.error) || form_of(&run.error) == self.form;
+        let has_form = || form_of(&run.error) == self.form;
+        let has_part =
+            || !run.error.is_empty() && (self.error.matches_error(&run.error) || has_form());
         self.id.is_in(&run.id)
             && (self.name.is_empty() || run.event_name.to_lowercase() == self.name)
-            && (self.error.is_empty() || !run.error.is_empty() && fits_error())
+            && if self.is_exact_error { has_form() } else { self.error.is_empty() || has_part() }
     }
 
     pub(super) fn finds_text(&self, Candidate { run, listed, has_text }: &Candidate) -> bool {

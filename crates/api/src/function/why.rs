@@ -1,17 +1,19 @@
 //! Gathers the facts with which ExplainExecution explains a function, or a run of one.
 
+use engine::events::event_bus::kept_steps::later_work;
 use engine::events::event_bus::{read, search};
+use engine::events::function_run::listed::is_failure;
 use engine::explain::function::{Facts, Holder, Invoked, LatestEvent, RunFacts};
 use engine::explain::{self, ExplainContext};
 use engine::values::time::Timestamp;
 use futures_util::future::join_all;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
-use proto::steadfast::api::v1::{Explanation, FunctionRunStatus};
+use proto::steadfast::api::v1::{Explanation, FunctionRunStatus, WorkState};
 
 use super::apps::describe_functions;
 use super::call;
-use super::function_runs::{described, read as read_run};
+use super::function_runs::{described, read as read_run, work_of};
 use crate::WireError;
 use crate::diagnosis::context::Diagnosis;
 
@@ -38,14 +40,12 @@ impl Diagnosis<'_> {
             unreachable: node.functions.outages.why(self.namespace.id, &run.app, &run.function_id),
             ..RunFacts::default()
         };
-        if run.has_failed() {
-            let failed = own::FunctionRun {
-                id: id.to_owned(),
-                function_id: run.function_id.clone(),
-                event_id: run.event_id.clone(),
-                ..own::FunctionRun::default()
-            };
-            facts.successor = self.successors(&[failed]).await?.pop().flatten();
+        if run.may_be_undone() {
+            let whole = described(self.frontend, self.namespace, id).await?;
+            facts.work = work_of(self.frontend, self.namespace, &whole).await?;
+            facts.later_work = later_work(&whole, &catalog);
+            facts.has_results =
+                whole.steps.iter().any(|it| it.end_time.is_some() && !it.has_failed);
         }
         if !run.is_open() {
             return Ok(explain::function_run(&run, &facts, server));
@@ -77,26 +77,20 @@ impl Diagnosis<'_> {
         Ok(explain::function_run(&run, &facts, server))
     }
 
-    /// For each run, the one that has taken over its work.
-    async fn successors(self, runs: &[own::FunctionRun]) -> Result<Vec<Option<String>>, WireError> {
-        let shards = &self.frontend.node.shards;
-        let lineages = shards.read_bus(self.namespace, |found| read::lineages(runs, found)).await?;
-        let pairs = runs.iter().zip(lineages);
-        Ok(pairs.map(|(run, lineage)| lineage?.successor_of(&run.id).cloned()).collect())
-    }
-
-    /// Leaves out the failures that have run again. The advice to rerun one would double its work.
-    async fn without_replayed(
+    /// Leaves out the failures whose work is not undone. The advice to rerun one would double or revive it.
+    async fn without_settled(
         self,
         runs: Vec<own::FunctionRun>,
     ) -> Result<Vec<own::FunctionRun>, WireError> {
-        let has_failed = |run: &own::FunctionRun| run.status() == FunctionRunStatus::Failed;
-        if !runs.iter().any(has_failed) {
+        if !runs.iter().any(is_failure) {
             return Ok(runs);
         }
-        let successors = self.successors(&runs).await?;
-        let pairs = runs.into_iter().zip(successors);
-        let kept = pairs.filter(|(run, successor)| successor.is_none() || !has_failed(run));
+        let shards = &self.frontend.node.shards;
+        let lineages =
+            shards.read_bus(self.namespace, |found| read::lineages(&runs, found)).await?;
+        let pairs = runs.into_iter().zip(lineages);
+        let kept =
+            pairs.filter(|(run, it)| !is_failure(run) || it.work(run).state == WorkState::Undone);
         Ok(kept.map(|(run, _)| run).collect())
     }
 
@@ -207,13 +201,17 @@ impl Diagnosis<'_> {
             function,
             is_registered,
             open: None,
-            ended: self.without_replayed(ended).await?,
+            ended: self.without_settled(ended).await?,
+            failed: None,
             latest_event: self.latest_event(id).await?,
         };
         if let Some(run) =
             stuck.last().or(open.iter().find(|run| !run.error.is_empty())).or(open.first())
         {
             facts.open = self.explained_run(&run.id).await.map(|why| (run.id.clone(), why));
+        }
+        if let Some(run) = facts.ended.iter().find(|run| is_failure(run)) {
+            facts.failed = self.explained_run(&run.id).await.map(|why| (run.id.clone(), why));
         }
         let why = explain::function::explain(&facts, server);
         match facts.function.crons.is_empty() {

@@ -20,10 +20,7 @@ pub(crate) async fn handle(
     let was_waiting = AtomicBool::new(false);
     let change = frontend.namespaces.change(name, |record| {
         was_waiting.store(of.waiting(record).is_some(), Ordering::Relaxed);
-        match request.apply {
-            true => of.apply(record),
-            false => of.undo(record),
-        }
+        record.end_grace_period(of, request.apply);
         Ok(())
     });
     let retention = Some(wire(of.in_force(&change.await?.record)));

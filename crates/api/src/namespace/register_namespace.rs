@@ -26,6 +26,7 @@ pub(crate) async fn handle(
         ..Default::default()
     };
     record.add_user_data(&request.data);
+    record.note_chosen_retention();
     let archival = Wanted([
         (request.history_archival_state(), request.history_archival_uri.as_str()),
         (request.visibility_archival_state(), request.visibility_archival_uri.as_str()),

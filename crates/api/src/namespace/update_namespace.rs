@@ -1,6 +1,8 @@
 use std::time::Duration;
 
+use engine::Namespace;
 use engine::values::level;
+use engine::values::time::duration;
 use node::registry::namespaces::{Archived, Record, Retained, follow_archival};
 use proto::temporal::api::enums::v1::{NamespaceState, ReplicationState};
 use proto::temporal::api::namespace::v1::NamespaceConfig;
@@ -29,13 +31,15 @@ pub(crate) async fn handle(
              promote local namespace: {name}"
         )));
     }
-    let mut skips_grace = false;
+    let (mut skips_grace, mut has_older_runs) = (false, false);
     if let Some(config) = &request.config {
         // A request that will be refused must not change the store's format.
         frontend.namespaces.catch_up().await?;
         let before = frontend.namespaces.by_name(name).unwrap_or_else(|| entry.clone());
         let mut record = before.record.clone();
-        apply(&mut record, &request, &frontend)?;
+        has_older_runs =
+            record.keeps_failures() && has_older(&frontend, &before.namespace, config).await;
+        apply(&mut record, &request, has_older_runs, &frontend)?;
         archival(config).prepare(&frontend, name).await?;
         skips_grace = Retained::Runs.waiting(&record).is_some()
             && !needs_grace(&frontend, before.namespace.id).await;
@@ -48,7 +52,7 @@ pub(crate) async fn handle(
         }
     }
     let change = frontend.namespaces.change(name, |record| {
-        apply(record, &request, &frontend)?;
+        apply(record, &request, has_older_runs, &frontend)?;
         if skips_grace {
             Retained::Runs.apply(record);
         }
@@ -77,9 +81,20 @@ async fn needs_grace(frontend: &Frontend, namespace: Uuid) -> bool {
     !frontend.limits.retention_grace.is_zero() && !matches!(has_any.await, Ok(Ok(false)))
 }
 
+/// Whether runs may be stored that are beyond both the present and the new retention. Only failures stay that long.
+async fn has_older(frontend: &Frontend, namespace: &Namespace, config: &NamespaceConfig) -> bool {
+    let Some(wanted) = &config.workflow_execution_retention_ttl else { return false };
+    let count = frontend
+        .node
+        .shards
+        .count_expired(namespace.id, namespace.retention.max(duration(Some(wanted))));
+    !matches!(tokio::time::timeout(RETAINED_CHECK_TIMEOUT, count).await, Ok(Ok(0)))
+}
+
 fn apply(
     record: &mut Record,
     request: &api::UpdateNamespaceRequest,
+    has_older_runs: bool,
     frontend: &Frontend,
 ) -> Result<(), WireError> {
     let now = frontend.node.clock.now();
@@ -98,7 +113,7 @@ fn apply(
             && *retention != proto::Duration::default()
         {
             let retention = Duration::from_secs(retention_s(Some(retention), frontend)?);
-            Retained::Runs.ask(record, retention, now);
+            record.choose_retention(retention, has_older_runs, now);
         }
         let was_archived = Archived::BOTH.map(|of| record.archival(of).is_enabled);
         archival(config).apply(record, frontend)?;

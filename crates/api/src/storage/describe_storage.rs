@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use engine::values::time::{Timestamp, duration, is_negative, wire};
 use node::registry::namespaces::Entry;
+use node::registry::namespaces::FAILURE_RETENTION;
 use proto::steadfast::api::v1::{
     DatabaseSize, DescribeStorageRequest, DescribeStorageResponse, NamespaceUsage,
 };
@@ -56,6 +57,7 @@ pub(crate) async fn handle(
         expired_runs: signed(expired_runs),
         problems: Vec::from_iter(grace::problem_of(&frontend, &entry)),
         grace_period: Some(wire(frontend.limits.retention_grace)),
+        failure_retention: entry.record.has_default_retention().then(|| wire(FAILURE_RETENTION)),
         ..DescribeStorageResponse::default()
     })
 }

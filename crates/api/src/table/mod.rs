@@ -197,6 +197,8 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(find::handle,                                     Namespace,  nothing,             Read),
 
         // Batch operations
+        rpc(continuation::preview,                            Namespace,  workflow_id,         Read),
+        rpc(continuation::handle,                             Namespace,  workflow_id,         Write).adds_work(),
         rpc(preview_bulk_action::handle,                      Namespace,  nothing,             Read),
         rpc(start_bulk_action::handle,                        Namespace,  job_id,              Write).runs_to_end(),
         rpc(describe_bulk_action::handle,                     Namespace,  job_id,              Read),

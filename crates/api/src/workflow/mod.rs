@@ -3,6 +3,7 @@
 //! May use the node, `access`, and what the RPCs share.
 
 mod archive;
+pub(crate) mod continuation;
 pub(crate) mod delete_workflow_execution;
 pub(crate) mod describe_workflow_execution;
 pub(crate) mod execute_multi_operation;

@@ -23,7 +23,7 @@ pub(crate) async fn handle(
     let shards = &frontend.node.shards;
     let (workflow_id, run_id) = (execution.workflow_id, execution.run_id);
     let authorize =
-        |reset: &_| frontend.authorize_reset(&metadata, &namespace, &workflow_id, reset);
+        |reset: &mut _| frontend.authorize_reset(&metadata, &namespace, &workflow_id, reset);
     let new_run = shards.reset(&namespace, workflow_id.clone(), run_id, request, authorize);
     Ok(api::ResetWorkflowExecutionResponse { run_id: new_run.await?.to_string() })
 }

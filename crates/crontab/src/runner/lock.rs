@@ -105,7 +105,7 @@ impl Renewer {
     /// `None` if the lock runs out first, and another machine may take the job.
     async fn extend(&self, token: String, duration: Duration) -> Option<Answer> {
         let locks = vec![api::Lock { id: self.id.clone(), token, new_token: None }];
-        let extend = Extend { locks, lock_ms: duration.as_millis() as u64, untouched: false };
+        let extend = Extend { locks, lock_ms: duration.as_millis() as u64, ..Extend::default() };
         let until = self.held.borrow().until;
         let is_too_late = async {
             sleep_until(until?).await;

@@ -471,6 +471,29 @@ impl Execution {
         self.workflow().map(Limited::Workflow).or(self.activity().map(Limited::Standalone))
     }
 
+    /// Whether it has failed, timed out or was terminated. For the run of a function: whether it has left its work undone.
+    pub fn has_failed(&self) -> bool {
+        use proto::temporal::api::enums::v1::{
+            ActivityExecutionStatus as OfActivity, NexusOperationExecutionStatus as OfOperation,
+            WorkflowExecutionStatus as OfWorkflow,
+        };
+        let of_workflow = self.workflow_or_stub().map(|it| it.core.status);
+        let of_activity = self.activity().map(|it| it.status().shown());
+        let of_operation = self.nexus_operation().map(nexus_operation::State::status);
+        matches!(
+            of_workflow,
+            Some(OfWorkflow::Failed | OfWorkflow::TimedOut | OfWorkflow::Terminated)
+        ) || matches!(
+            of_activity,
+            Some(OfActivity::Failed | OfActivity::TimedOut | OfActivity::Terminated)
+        ) || matches!(
+            of_operation,
+            Some(OfOperation::Failed | OfOperation::TimedOut | OfOperation::Terminated)
+        ) || self
+            .function_run()
+            .is_some_and(|it| it.work_state() == proto::steadfast::api::v1::WorkState::Undone)
+    }
+
     pub fn function_run(&self) -> Option<&function_run::State> {
         if let Self::FunctionRun(state) = self { Some(state) } else { None }
     }

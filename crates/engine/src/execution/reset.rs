@@ -85,8 +85,14 @@ impl Reset {
             successors,
             waiting,
             stream_marks: None,
+            is_continuation: false,
         };
         Self { input, base: base.run_id, last: base, taken_over: 0, reruns }
+    }
+
+    /// Makes it a [continuation](crate::workflows::continuation).
+    pub fn continues(&mut self) {
+        self.input.is_continuation = true;
     }
 
     /// The run to reset.

@@ -61,6 +61,12 @@ pub struct ExplainContext {
     pub contents: super::Contents,
     /// The closed runs of its id, the latest first. Only read if it has just continued as new.
     pub earlier_runs: Vec<EarlierRun>,
+    /// Only read for the run that the question is about, if it has failed, timed out or was terminated.
+    pub continuable: super::Continuable,
+    /// The activity types that only some workers of its task queues have.
+    pub differences: Vec<super::workers_differ::Difference>,
+    /// A job queue is stuck when its oldest job has waited this long. `None` is never.
+    pub backlog_age_max: Option<Duration>,
     /// How many other workflows have the same problem, and a filter that finds all of them.
     pub alike: Option<(u64, String)>,
 }

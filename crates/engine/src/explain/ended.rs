@@ -1,6 +1,6 @@
 //! How a workflow has ended.
 
-use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason};
+use proto::steadfast::api::v1::{Condition, Level, Reason};
 use proto::temporal::api::enums::v1::RetryState;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
@@ -9,11 +9,11 @@ use sdk_failures::failure;
 use sdk_failures::small::{CallKind, FailedCall};
 
 use super::context::ExplainContext;
+use super::continuation::advise;
 use super::words::{Words, child_link, error_in_code, say, workflow as link};
 use super::workflow::Workflow;
-use super::{Finding, action, session};
+use super::{Continuable, Finding, session};
 use crate::machine::failure::SERVER_IDENTITY;
-use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
 
 pub(super) fn ended(workflow: &Workflow, context: &ExplainContext) -> Option<Finding> {
@@ -83,25 +83,24 @@ fn report_too_large(finding: Finding) -> Finding {
     finding.know(Level::Error, say(cause)).todo(remedy)
 }
 
-fn start_again(finding: Finding) -> Finding {
-    finding.can(
-        say("Or start over.").strong().text(" Every step runs again."),
-        action(ActionKind::StartAgain, ""),
-    )
-}
+const START_OVER: &str = "Then start over.";
 
 fn failed(failure: Option<&Failure>, context: &ExplainContext) -> Finding {
     let Some(failure) = failure else {
         let sentence = say("Its code failed without saying why.").strong();
-        return start_again(Finding::new(Condition::Failed, Reason::Failed, sentence));
+        return advise(
+            Finding::new(Condition::Failed, Reason::Failed, sentence),
+            START_OVER,
+            context,
+        );
     };
     let of_step = failure::step(failure);
     let text = failure::summary(of_step.unwrap_or(failure));
-    let (sentence, step, event) = match of_step.and_then(|link| link.failure_info.as_ref()) {
+    let (sentence, step) = match of_step.and_then(|link| link.failure_info.as_ref()) {
         Some(FailureInfo::ActivityFailureInfo(activity)) => {
             let kind = activity.activity_type.clone().unwrap_or_default().name;
             if kind == sdk_failures::session::CREATION_ACTIVITY {
-                return start_again(session::failed(activity, &text));
+                return advise(session::failed(activity, &text), START_OVER, context);
             }
             let sentence = say("The activity ").code(&kind).text(" failed with ").code(&text);
             let sentence = match activity.retry_state() {
@@ -110,7 +109,7 @@ fn failed(failure: Option<&Failure>, context: &ExplainContext) -> Finding {
                 RetryState::Timeout => sentence.text(", and had no time for another attempt"),
                 _ => sentence,
             };
-            (sentence, kind, activity.scheduled_event_id)
+            (sentence, kind)
         }
         Some(FailureInfo::ChildWorkflowExecutionFailureInfo(child)) => {
             let execution = child.workflow_execution.clone().unwrap_or_default();
@@ -119,17 +118,17 @@ fn failed(failure: Option<&Failure>, context: &ExplainContext) -> Finding {
                 .words(child_link(&kind, &execution.workflow_id, &execution.run_id))
                 .text(" failed with ")
                 .code(&text);
-            (sentence, kind, child.initiated_event_id)
+            (sentence, kind)
         }
         Some(FailureInfo::NexusOperationExecutionFailureInfo(operation)) => {
             let sentence = say("The Nexus operation ").code(&operation.operation);
             let sentence = sentence.text(" of ").code(&operation.endpoint);
             let sentence = sentence.text(" failed with ").code(&text);
-            (sentence, operation.operation.clone(), operation.scheduled_event_id)
+            (sentence, operation.operation.clone())
         }
         _ => match of_step.and_then(FailedCall::read) {
             Some(call) => failed_call(call, &text, context),
-            None => (say("Its code failed with ").words(error_in_code(failure)), String::new(), 0),
+            None => (say("Its code failed with ").words(error_in_code(failure)), String::new()),
         },
     };
     let added =
@@ -138,42 +137,24 @@ fn failed(failure: Option<&Failure>, context: &ExplainContext) -> Finding {
     let finding = Finding::new(Condition::Failed, Reason::Failed, sentence.text(".").strong())
         .step(&step, &text);
     let finding = finding.todo(say("Fix the cause of ").code(&text).text(".").strong());
-    let finding = if event > 0 {
-        let reset = Action { event_id: event, ..action(ActionKind::ResetWorkflow, &step) };
-        let before = say("Then continue from before ").code(&step).text(".").strong();
-        finding.can(
-            before.text(" The steps before it are kept. All steps since then run again."),
-            reset,
-        )
-    } else {
-        finding
-    };
-    start_again(finding)
+    advise(finding, START_OVER, context)
 }
 
-/// The sentence about a call of the small SDK, its name, and its first event.
+/// The sentence about a call of the small SDK, and its name.
 fn failed_call(
-    call: FailedCall,
+    FailedCall { kind, name }: FailedCall,
     error: &str,
     context: &ExplainContext,
-) -> (Words, String, EventId) {
-    let FailedCall { kind, name } = call;
-    let steps = context.recent.steps.as_ref();
-    let (subject, begun) = match kind {
+) -> (Words, String) {
+    let subject = match kind {
         CallKind::Step => return failed_step(name, error, context),
-        CallKind::Activity => {
-            (say("The activity ").code(&name), steps.map(|it| &it.failed_activities))
-        }
-        CallKind::Child => {
-            (say("Its child ").code(&name).link(link(&name, "")), steps.map(|it| &it.children))
-        }
+        CallKind::Activity => say("The activity ").code(&name),
+        CallKind::Child => say("Its child ").code(&name).link(link(&name, "")),
     };
-    let last = begun.into_iter().flatten().rfind(|(its, _)| *its == name);
-    let event = last.map_or(0, |(_, event)| *event);
-    (subject.text(" failed with ").code(error), name, event)
+    (subject.text(" failed with ").code(error), name)
 }
 
-fn failed_step(name: String, error: &str, context: &ExplainContext) -> (Words, String, EventId) {
+fn failed_step(name: String, error: &str, context: &ExplainContext) -> (Words, String) {
     let step =
         context.recent.steps.iter().flat_map(|steps| &steps.all).find(|step| step.name == name);
     let sentence = say("The step ").code(&name).text(" failed with ").code(error);
@@ -186,7 +167,7 @@ fn failed_step(name: String, error: &str, context: &ExplainContext) -> (Words, S
         }
         _ => sentence,
     };
-    (sentence, name, step.map_or(0, |step| step.event_id))
+    (sentence, name)
 }
 
 fn timed_out(workflow: &Workflow, context: &ExplainContext) -> Finding {
@@ -218,11 +199,14 @@ fn timed_out(workflow: &Workflow, context: &ExplainContext) -> Finding {
         Some(activity) => activity.fault.as_ref().map(|fault| &fault.text),
         None => open.and_then(|step| step.fault.as_ref()).map(|fault| &fault.text),
     };
-    finding
+    let finding = finding
         .know(Level::Warning, error.map(|error| say("Its last error: ").code(error).text(".")))
-        .can(
-            say("Start it again with more time.").strong().text(" Every step runs again."),
-            action(ActionKind::StartAgain, ""),
-        )
-        .step(&step, "took too long")
+        .step(&step, "took too long");
+    let finding = match &context.continuable {
+        Continuable::By(plan) if plan.risk.is_none() => {
+            finding.todo(say("Fix what has taken so long.").strong())
+        }
+        _ => finding,
+    };
+    advise(finding, "Start it again with more time.", context)
 }

@@ -4,12 +4,14 @@
 
 use proto::steadfast::api::v1::{ErrorKey, ExpectedError};
 
-use super::work_type::{WorkType, digest};
+use super::work_type::{Category, WorkType, digest};
 use crate::values::rejection::Rejection;
 
 /// How many a namespace may have.
 const COUNT_MAX: usize = 500;
 const BYTES_MAX: usize = 8 << 10;
+/// The only error that the events of a name can have.
+const NO_LISTENER: &str = "nothing listens to it";
 
 /// The expected errors of one [`WorkType`].
 #[derive(Clone, Debug, Default)]
@@ -23,6 +25,10 @@ impl Expected {
         Self { forms: keys.map(|key| key.error.clone()).collect() }
     }
 
+    pub fn has_any(&self) -> bool {
+        !self.forms.is_empty()
+    }
+
     pub fn contains(&self, form: &str) -> bool {
         self.forms.contains(&normalized(form))
     }
@@ -30,7 +36,7 @@ impl Expected {
 
 /// What marks the failures with this form as expected. Failures without a message can have any cause, so they have no key.
 pub fn key_of(work_type: &WorkType, form: &str) -> Option<ErrorKey> {
-    let error = normalized(form);
+    let error = normalized(if work_type.category == Category::Event { NO_LISTENER } else { form });
     let has_message = !error.is_empty() && error != sdk_failures::failure::NO_MESSAGE;
     has_message.then(|| ErrorKey { work_type: Some(work_type.to_proto()), error })
 }
@@ -77,7 +83,6 @@ fn normalized(error: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::explain::work_type::Category;
 
     fn marked(error: &str) -> Result<ExpectedError, Rejection> {
         let work_type = Some(Category::JobQueue.named("pay").to_proto());

@@ -13,7 +13,9 @@ use text::counted;
 use super::context::ExplainContext;
 use super::words::{Target, Words, say};
 use super::{Finding, action, explanation, whole};
+use crate::events::event_bus::Work;
 use crate::events::event_bus::read::{Damage, Line};
+use crate::events::function_run::listed::is_failure;
 use crate::events::functions::event::TIMER;
 use crate::values::time::Timestamp;
 
@@ -31,8 +33,11 @@ pub struct RunFacts {
     pub line: Option<Line>,
     pub holders: Vec<Holder>,
     pub invoked: Option<Invoked>,
-    /// The run that has taken over its work after it failed.
-    pub successor: Option<String>,
+    /// Only read if the run has failed or was canceled: the work of its event, what began after its failure, and whether a step
+    /// has succeeded.
+    pub work: Work,
+    pub later_work: Vec<String>,
+    pub has_results: bool,
     /// The name of an event that it waits for, and the id and the time of the latest one with that name.
     pub latest_event: Option<(String, Option<(String, Timestamp)>)>,
 }
@@ -66,8 +71,10 @@ pub struct Facts {
     pub is_registered: bool,
     /// An open run with its explanation: one that is stuck, or else one that fails, or else the newest.
     pub open: Option<(String, Explanation)>,
-    /// The runs that have ended last, the newest first, without the failed ones that have a successor.
+    /// The runs that have ended last, the newest first, without the failed ones whose work is not undone.
     pub ended: Vec<api::FunctionRun>,
+    /// The first failed one of these, with its explanation.
+    pub failed: Option<(String, Explanation)>,
     pub latest_event: Option<LatestEvent>,
 }
 
@@ -178,22 +185,22 @@ fn troubled(Facts { function, open, .. }: &Facts) -> Option<Finding> {
 }
 
 fn has_failed(run: &&api::FunctionRun) -> bool {
-    run.status() == api::FunctionRunStatus::Failed
+    is_failure(run)
 }
 
 /// The runs that have ended last have failed.
-fn failed(Facts { ended, .. }: &Facts) -> Option<Finding> {
+fn failed(facts @ Facts { ended, .. }: &Facts) -> Option<Finding> {
     let (last, count) =
         (ended.first().filter(has_failed)?, ended.iter().take_while(has_failed).count());
     let subject = match count {
         1 => say("The most recent run failed with "),
         _ => say(&format!("The {count} runs that have ended last have failed, the latest with ")),
     };
-    Some(failure(subject, last))
+    Some(failure(subject, last, facts))
 }
 
 /// The last run has not failed, but other recent ones have. For the runs of a cron, a later success ends the problem.
-fn some_failed(Facts { ended, .. }: &Facts, now: Timestamp) -> Option<Finding> {
+fn some_failed(facts @ Facts { ended, .. }: &Facts, now: Timestamp) -> Option<Finding> {
     let is_recent = |run: &&api::FunctionRun| {
         run.close_time.as_ref().is_some_and(|at| now.since(Timestamp::from_proto(at)) < RECENT_FOR)
     };
@@ -202,20 +209,25 @@ fn some_failed(Facts { ended, .. }: &Facts, now: Timestamp) -> Option<Finding> {
     let last = recent.first().filter(|_| ended.first().filter(has_failed).is_none())?;
     let (count, all) = (recent.len(), ended.len());
     let verb = if count == 1 { "has failed with" } else { "have failed, the latest with" };
-    Some(failure(say(&format!("Of the {all} runs that have ended last, {count} {verb} ")), last))
+    Some(failure(
+        say(&format!("Of the {all} runs that have ended last, {count} {verb} ")),
+        last,
+        facts,
+    ))
 }
 
-fn failure(subject: Words, last: &api::FunctionRun) -> Finding {
-    let finding = Finding::new(
+fn failure(subject: Words, last: &api::FunctionRun, facts: &Facts) -> Finding {
+    let mut finding = Finding::new(
         Condition::Failed,
         Reason::Failed,
         subject.strong().code(&last.error).text("."),
     )
-    .know(Level::Error, say("That is the run ").words(run_link(&last.id)).text("."))
-    .can(
-        say("Fix the cause and deploy the app. Then run what has failed again."),
-        action(ActionKind::RerunFunction, &last.id),
-    );
+    .know(Level::Error, say("That is the run ").words(run_link(&last.id)).text("."));
+    let of_run = facts.failed.iter().filter(|(id, _)| *id == last.id);
+    let steps = of_run.flat_map(|(_, why)| why.next_steps.iter().cloned());
+    finding
+        .next_steps
+        .extend(steps.map(|step| (step.text.unwrap_or_default().into(), step.action)));
     Finding { since: last.close_time.as_ref().map(Timestamp::from_proto), ..finding }
 }
 

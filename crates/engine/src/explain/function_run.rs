@@ -2,14 +2,16 @@
 
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
 use proto::steadfast::api::v1::{
-    ActionKind, Condition, Explanation, FunctionRunStatus, Level, Reason,
+    ActionKind, Condition, Explanation, FunctionRunStatus, Level, Reason, WorkState,
 };
 use text::counted;
 
 use super::context::ExplainContext;
+use super::continuation::later_work;
 use super::function::{Holder, Invoked, RunFacts, function_link, quoted_sentence, run_link};
 use super::words::{Target, Words, say};
 use super::{Finding, action, explanation, whole};
+use crate::events::event_bus::Work;
 use crate::events::event_bus::read::Line;
 use crate::events::function_run::{CallPhase, DISCOVERY, State};
 use crate::events::functions::json::error_text;
@@ -32,8 +34,6 @@ pub struct FunctionRun {
     /// The name of the step whose failure has ended the run.
     failed_step: Option<String>,
     pub function_id: String,
-    /// Of its first event.
-    pub event_id: String,
     pub app: String,
     attempts_max: u32,
     closed: Option<Closed>,
@@ -69,7 +69,6 @@ impl FunctionRun {
                 .unwrap_or_default(),
             failed_step: state.last_failed_step().map(|step| step.name.clone()),
             function_id: start.function_id.clone(),
-            event_id: start.events.first().map(|event| event.id.clone()).unwrap_or_default(),
             app: start.app.clone(),
             attempts_max: start.attempts_max,
             closed: stored.closed.clone(),
@@ -91,8 +90,8 @@ impl FunctionRun {
         self.closed.is_none()
     }
 
-    pub fn has_failed(&self) -> bool {
-        self.closed.as_ref().is_some_and(|closed| closed.status() == FunctionRunStatus::Failed)
+    pub fn may_be_undone(&self) -> bool {
+        self.closed.as_ref().is_some_and(|closed| closed.status() != FunctionRunStatus::Completed)
     }
 
     /// The invocation that it waits for: the function, the id of the event, and that of the run if it is known.
@@ -162,11 +161,20 @@ fn ended(run: &FunctionRun, closed: &Closed, facts: &RunFacts) -> Finding {
         FunctionRunStatus::Canceled => {
             let error = error();
             let reason = error.split_once("canceled: ").map_or(&*error, |(_, reason)| reason);
-            Finding::new(
+            let finding = Finding::new(
                 Condition::Canceled,
                 Reason::Canceled,
                 say("It was canceled: ").strong().code(reason).text("."),
             )
+            .know(Level::Info, state_of_work(run, &facts.work));
+            let advice = say("Fix what has taken so long.")
+                .strong()
+                .text(" Then start over. Every step runs again.");
+            match closed.has_timed_out && facts.work.state == WorkState::Undone && !run.is_endpoint
+            {
+                true => finding.can(advice, action(ActionKind::RerunFunction, &run.id)),
+                false => finding,
+            }
         }
         _ => {
             Finding::new(Condition::Completed, Reason::Completed, say("It has completed.").strong())
@@ -191,14 +199,47 @@ fn failed(run: &FunctionRun, error: &str, facts: &RunFacts) -> Finding {
         return finding
             .todo(say("Fix the cause, and send the request again. Every step then runs again."));
     }
-    if let Some(successor) = &facts.successor {
-        let advice = say("Look at the run ").words(run_link(successor));
-        return finding.todo(advice.text(", which has taken over this work."));
+    let Work { state, run_id } = &facts.work;
+    if *state != WorkState::Undone {
+        return finding.todo(state_of_work(run, &facts.work));
     }
-    let again = say(
-        "Fix the cause, and run the function again with the same event: from the beginning, or from a step.",
+    if *run_id != run.id {
+        let advice = say("Fix the cause, and deploy the app.")
+            .strong()
+            .text(" Then replay the run, which goes on where the last replay has stopped.");
+        let finding = finding.know(Level::Warning, state_of_work(run, &facts.work));
+        return finding.can(advice, action(ActionKind::ContinueFunctionRun, &run.id));
+    }
+    let (fix, again) = (
+        say("Fix the cause, and deploy the app.").strong(),
+        action(ActionKind::RerunFunction, run_id),
     );
-    finding.can(again, action(ActionKind::RerunFunction, &run.id))
+    if !facts.has_results {
+        return finding.can(fix.text(" Then run the function again with the same event."), again);
+    }
+    if !facts.later_work.is_empty() {
+        let advice = fix.text(" Then start over with the same event. Every step runs again.");
+        return finding.know(Level::Warning, later_work(&facts.later_work)).can(advice, again);
+    }
+    let advice =
+        fix.text(" Then continue from the failed step. The steps that have succeeded are kept.");
+    finding
+        .can(advice, action(ActionKind::ContinueFunctionRun, run_id))
+        .can(say("Or start over.").strong().text(" Every step runs again."), again)
+}
+
+fn state_of_work(run: &FunctionRun, Work { state, run_id }: &Work) -> Words {
+    let other = say("Look at the run ").words(run_link(run_id));
+    match state {
+        WorkState::Withdrawn => {
+            say("The application has withdrawn this work, so a replay leaves it out.")
+        }
+        _ if *run_id == run.id => {
+            say("The work of its event is undone. A replay of canceled runs takes it.")
+        }
+        WorkState::Undone => other.text(", which has repeated this work and has left it undone."),
+        _ => other.text(", which has taken over this work."),
+    }
 }
 
 /// `condition` is what the run would have otherwise.
@@ -288,7 +329,7 @@ fn cannot_reach(run: &FunctionRun, call: &Call, why: &str) -> Finding {
     Finding::new(Condition::Stuck, Reason::AppUnreachable, sentence)
         .know(
             Level::Info,
-            say("The server tries again each second. These tries do not count as attempts."),
+            say(if call.gateway_errors_since > 0 { "The server tries again within a minute. For a limited time, these tries do not count as attempts." } else { "The server tries again each second. These tries do not count as attempts." }),
         )
         .todo(say("Start the app. If its address has changed, let it register again."))
         .since(Timestamp(call.due))

@@ -9,8 +9,8 @@
 //!   know besides. `attempt`: whether the worker of an activity is gone.
 //! - `whole`, `code`, `activity`, `step`, `elsewhere`, `waiting`, `ended`: the rules, in this order. `limit` corrects them.
 //!   `runaway` adds what grows or repeats without an end, and `contents` what fills a history. `awaited_job`: the jobs that a workflow waits for.
-//!   `warnings` adds what the small SDK reports.
-//! - `standalone`, `recurring`, `job`, `function_run`: the same for the other kinds.
+//!   `warnings` adds what the small SDK reports, and `continuation` what to do about a failure.
+//! - `standalone`, `recurring`, `job`, `function_run`, [`unheard`], [`workers_differ`]: the same for the other kinds.
 //! - [`problem`]: problems that several executions share. [`expected`]: errors that are no problem. [`statistics`]: the counts for charts.
 //! - `words`: sentences in parts.
 //!
@@ -22,6 +22,7 @@ mod awaited_job;
 mod code;
 mod contents;
 mod context;
+mod continuation;
 mod elsewhere;
 mod ended;
 pub mod expected;
@@ -39,11 +40,13 @@ mod session;
 mod standalone;
 pub mod statistics;
 mod step;
+pub mod unheard;
 mod waiting;
 mod warnings;
 mod whole;
 mod words;
 pub mod work_type;
+pub mod workers_differ;
 mod workflow;
 
 use jiff::tz::TimeZone;
@@ -57,6 +60,7 @@ pub use self::attempt::Attempt;
 pub use self::awaited_job::AwaitedJob;
 pub use self::contents::Contents;
 pub use self::context::{Code, EarlierRun, Endpoint, ExplainContext, Queue};
+pub use self::continuation::{Continuable, may_have_undone};
 pub use self::function_run::{FunctionRun, function_run};
 pub use self::job::{NEGLECTED_AFTER, jobs_wait_since};
 pub use self::queue::similar;
@@ -136,6 +140,13 @@ fn action(kind: ActionKind, name: &str) -> Action {
 /// Explains a workflow.
 pub fn workflow(workflow: &Workflow, context: &ExplainContext) -> Explanation {
     let mut findings = findings(workflow, context);
+    let difference = context
+        .differences
+        .iter()
+        .find(|it| workflow.unknown_activities().any(|kind| kind == it.activity_type));
+    if let (Some(first), Some(difference)) = (findings.first_mut(), difference) {
+        difference.add_to(first);
+    }
     if let (Some(first), Some(alike)) = (findings.first_mut(), &context.alike) {
         first.evidence.extend(others(first.condition, alike));
     }

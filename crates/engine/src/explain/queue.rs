@@ -356,7 +356,7 @@ pub fn similar<'q>(
     if name.len() > BYTES_MAX {
         return None;
     }
-    let plain = |name: &str| name.to_lowercase().replace(['_', '.', ' '], "-");
+    let plain = |name: &str| name.to_lowercase().replace(['_', '.', ' ', '/', ':'], "-");
     let without_digits = |name: &str| name.replace(|c: char| c.is_ascii_digit(), "");
     let wanted = plain(name);
     let others = queues.filter(|(other, workers)| *workers > 0 && *other != name);

@@ -43,10 +43,6 @@ pub(super) struct RecentSteps {
     pub(super) all: Vec<Step>,
     /// Whether no workflow task has completed since one was lost.
     pub(super) is_interrupted: bool,
-    /// The type and the first event of each. The SDK's error names only the type.
-    pub(super) failed_activities: Vec<(String, EventId)>,
-    /// The workflow id and the first event of each child.
-    pub(super) children: Vec<(String, EventId)>,
 }
 
 /// A step of the small SDK.
@@ -119,20 +115,7 @@ impl RecentSteps {
     fn read(events: &[HistoryEvent]) -> Option<Self> {
         let steps = Some(Steps::read(events)).filter(|steps| steps.is_small_sdk)?;
         let all = steps.all.iter().map(|step| Step::of(step, &steps.timeouts)).collect();
-        let failed_activities = events.iter().filter_map(|event| {
-            let scheduled = match event.attributes.as_ref()? {
-                Attributes::ActivityTaskFailedEventAttributes(a) => a.scheduled_event_id,
-                Attributes::ActivityTaskTimedOutEventAttributes(a) => a.scheduled_event_id,
-                _ => return None,
-            };
-            Some((activity_type(scheduled, events)?, scheduled))
-        });
-        Some(Self {
-            all,
-            is_interrupted: steps.is_interrupted,
-            failed_activities: failed_activities.collect(),
-            children: events.iter().filter_map(child).collect(),
-        })
+        Some(Self { all, is_interrupted: steps.is_interrupted })
     }
 
     pub(super) fn running(&self) -> impl Iterator<Item = &Step> {
@@ -168,15 +151,6 @@ impl Step {
             fault,
             interruptions: i32::try_from(interruptions).unwrap_or(i32::MAX).max(step.crashes),
         }
-    }
-}
-
-fn child(event: &HistoryEvent) -> Option<(String, EventId)> {
-    match event.attributes.as_ref()? {
-        Attributes::StartChildWorkflowExecutionInitiatedEventAttributes(child) => {
-            Some((child.workflow_id.clone(), event.event_id))
-        }
-        _ => None,
     }
 }
 

@@ -11,6 +11,8 @@ pub enum Category {
     WorkflowType = 0,
     JobQueue = 1,
     Function = 2,
+    /// Only for expected errors: the events of a name that needs no listener.
+    Event = 3,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,6 +35,7 @@ impl WorkType {
             Name::WorkflowType(name) => Category::WorkflowType.named(name),
             Name::JobQueue(name) => Category::JobQueue.named(name),
             Name::FunctionId(name) => Category::Function.named(name),
+            Name::EventName(name) => Category::Event.named(name),
         });
         read.filter(|it| !it.name.is_empty()).ok_or_else(|| {
             Rejection::invalid("workType needs a workflowType, a jobQueue or a functionId.")
@@ -44,6 +47,7 @@ impl WorkType {
             Category::WorkflowType => Name::WorkflowType,
             Category::JobQueue => Name::JobQueue,
             Category::Function => Name::FunctionId,
+            Category::Event => Name::EventName,
         };
         own::WorkType { name: Some(variant(self.name.to_string())) }
     }

@@ -414,6 +414,38 @@ impl Workflow {
         }
     }
 
+    /// Whether an explanation may advise to continue it. A termination was meant.
+    pub fn may_be_continued(&self) -> bool {
+        matches!(
+            self.close.as_ref().and_then(|event| event.attributes.as_ref()),
+            Some(
+                Attributes::WorkflowExecutionFailedEventAttributes(_)
+                    | Attributes::WorkflowExecutionTimedOutEventAttributes(_)
+            )
+        )
+    }
+
+    /// The types of its activities that a worker has not known.
+    pub fn unknown_activities(&self) -> impl Iterator<Item = &str> {
+        let cause = match self.close.as_ref().and_then(|event| event.attributes.as_ref()) {
+            Some(Attributes::WorkflowExecutionFailedEventAttributes(it)) => {
+                it.failure.as_ref().and_then(failure::step)
+            }
+            _ => None,
+        };
+        let cause = cause.filter(|link| said::is_unknown_activity(&failure::origin(link).message));
+        let of_cause = cause.and_then(|link| match &link.failure_info {
+            Some(FailureInfo::ActivityFailureInfo(it)) => {
+                Some(it.activity_type.as_ref()?.name.as_str())
+            }
+            _ => None,
+        });
+        let is_unknown = |it: &&Activity| {
+            it.fault.as_ref().is_some_and(|fault| matches!(fault.kind, FaultKind::UnknownType))
+        };
+        self.activities.iter().filter(is_unknown).map(|it| it.kind.as_str()).chain(of_cause)
+    }
+
     /// Whether only its code can say what it waits for.
     pub fn waits_for_news(&self) -> bool {
         self.is_between_tasks()

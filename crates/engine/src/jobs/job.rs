@@ -96,6 +96,7 @@ impl OpenJob {
             size: self.data.as_ref().map_or(0, |data| data.text.len() as u64),
             lock: self.lock.clone(),
             is_simple: self.is_simple(),
+            ready_at: None,
         }
     }
 }
@@ -132,7 +133,7 @@ pub(super) fn show_lock(job: &mut Job, lock: &Lock) {
         job.started_at = Some(lock.started_at);
         job.worker.clone_from(&lock.worker);
     }
-    job.locked_until = Some(lock.end);
+    (job.locked_until, job.disconnected_at) = (Some(lock.end), lock.disconnected_at);
 }
 
 /// Where a job joins those that wait.
@@ -258,6 +259,7 @@ impl Transaction<'_> {
         };
         self.remove(key);
         (job.locked_until, job.due_at, job.has_simple_entry) = (None, None, false);
+        job.disconnected_at = None;
         self.count(job, state, -1)
     }
 
@@ -266,6 +268,7 @@ impl Transaction<'_> {
         let now = self.time.now;
         let head = &mut self[job.queue];
         add(head.count(state));
+        head.disconnected_at = head.disconnected_at.filter(|_| head.counts.active > 0);
         head.waiting_since = (head.ready() > 0).then(|| head.waiting_since.unwrap_or(now));
         match (&job.group, state) {
             (Some(group), JobState::Waiting) => {
@@ -296,7 +299,9 @@ impl Transaction<'_> {
         job.stored.place =
             place.signed(if side == Side::Front { -position } else { position }).done();
         self.save(job);
-        self.put(job.stored.place.clone(), &job.entry());
+        let is_ready = matches!(state, JobState::Waiting | JobState::Prioritized);
+        let ready_at = is_ready.then_some(self.time.now);
+        self.put(job.stored.place.clone(), &LineEntry { ready_at, ..job.entry() });
         job.has_simple_entry = job.is_simple();
         self.count(job, state, 1)
     }

@@ -85,9 +85,9 @@ impl Transaction<'_> {
                 self.remove(keys.large(job.number, index));
             }
         }
-        let locked_until = job.locked_until.take();
+        let of_lock = (job.locked_until.take(), job.disconnected_at.take());
         self.put(keys.job(job.number), &job.stored);
-        job.locked_until = locked_until;
+        (job.locked_until, job.disconnected_at) = of_lock;
         for (value, json) in values(job).into_iter().zip(taken).filter(|(_, json)| json.is_some()) {
             *value = json;
         }

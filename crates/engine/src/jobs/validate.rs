@@ -73,7 +73,7 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
         Kind::Clean(clean) => holds(clean.state() != JobState::Unspecified, "`state` is missing"),
         Kind::List(list) => holds(list.state() != JobState::Unspecified, "`state` is missing"),
         Kind::Configure(configure) => configure.set.iter().try_for_each(|settings| {
-            rate_limit(settings.rate_limit)?;
+            rate_limit(settings.rate_limit).and(millis("timeoutMs", settings.timeout_ms()))?;
             group_limits(settings.group_limits)
         }),
         Kind::ConfigureGroup(group) => {

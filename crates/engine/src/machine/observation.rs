@@ -37,6 +37,12 @@ pub enum Observation {
         /// How long the activity took with all its attempts. `None` if another attempt follows.
         closed_after: Option<Duration>,
     },
+    /// A worker has completed an activity, or has said that it does not know its type.
+    WorkerHasType {
+        activity: ActivityNames,
+        worker: SmolStr,
+        has_type: bool,
+    },
     /// This many times of a schedule had this result.
     Schedule(ActionResult, u64),
     /// A job has completed, or failed for good.

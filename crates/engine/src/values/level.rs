@@ -20,9 +20,11 @@ pub const SAFEGUARDS: u32 = 8;
 pub const RECURRING: u32 = 9;
 /// Finds jobs whose chosen ids are numbers, or long.
 pub const ANY_IDS: u32 = 10;
+/// Continues workflows and function runs from their failed steps, and obeys the timeouts of job queues.
+pub const FAILED_WORK: u32 = 11;
 
 /// The level of this version.
-pub const OWN: u32 = ANY_IDS;
+pub const OWN: u32 = FAILED_WORK;
 
 /// The number of this version, for messages.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -106,6 +106,8 @@ pub struct Limits {
     pub search_attributes_keys_max: usize,
     /// `functions.retryInterval`: the pause before each retry of a function's step. `None`: the pauses grow.
     pub function_retry_interval: Option<Duration>,
+    /// How long the 502, 503 and 504 of a proxy in front of an app use up no attempt.
+    pub function_gateway_grace: Duration,
     /// `functions.eventChainMax`: a run starts after a pause if more runs in a row have led to its event.
     pub event_chain_max: u32,
     /// `streams.maxAppendSize`: bytes of the messages of one append.
@@ -185,6 +187,7 @@ impl Default for Limits {
             time_skipping_enabled: false,
             eager_activities_enabled: false,
             function_retry_interval: None,
+            function_gateway_grace: Duration::from_secs(3600),
             event_chain_max: 100,
             stream_append_size_max: 2 << 20,
             stream_size_max: 50 << 20,

@@ -9,6 +9,7 @@
 
 pub mod activity;
 pub mod batch;
+pub mod continuation;
 pub mod nexus;
 pub mod nexus_operation;
 pub mod schedule;

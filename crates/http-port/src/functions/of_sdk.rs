@@ -144,7 +144,11 @@ pub(super) async fn signal(client: Client, body: Body) -> Answer {
 impl Client {
     pub(super) async fn run(&self, function_run_id: String) -> Result<own::FunctionRun, Refusal> {
         Ok(self
-            .call(|namespace| own::DescribeFunctionRunRequest { namespace, function_run_id })
+            .call(|namespace| own::DescribeFunctionRunRequest {
+                namespace,
+                function_run_id,
+                includes_work_state: false,
+            })
             .await?
             .run
             .unwrap_or_default())

@@ -80,7 +80,8 @@ impl Deliveries {
             // With a new token and no duration, a lock keeps its end.
             let lock = |id| Lock { id, token: token.clone(), new_token: Some(token.clone()) };
             let locks = ids.into_iter().map(lock).collect();
-            let kind = Some(Kind::Extend(Extend { locks, lock_ms: 0, untouched: true }));
+            let kind =
+                Some(Kind::Extend(Extend { locks, lock_ms: 0, untouched: true, connected: None }));
             Operation { queue, kind, ..Operation::default() }
         })
         .collect()

@@ -1,7 +1,7 @@
 //! One WebSocket of the job protocol (docs/reference/job-protocol.md#websocket).
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use axum::response::Response;
 use base::offload;
 use engine::jobs::Class;
 use engine::jobs::api::operation::Kind;
-use engine::jobs::api::{AddMany, Batch, NewJob, Operation, Refusal, StageFlow, outcome};
+use engine::jobs::api::{AddMany, Batch, Extend, NewJob, Operation, Refusal, StageFlow, outcome};
 use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
@@ -126,7 +126,9 @@ struct Session<'c> {
     /// By queue.
     listeners: BTreeMap<String, Arc<Semaphore>>,
     deliveries: Deliveries,
-    /// The operations that mark locks as untouched.
+    /// The queues from which it has asked for jobs.
+    worked: BTreeSet<String>,
+    /// The operations that mark locks as untouched, or their workers as gone.
     marks: FuturesUnordered<BoxFuture<'c, ()>>,
     outcomes: Outcomes,
 }
@@ -150,6 +152,7 @@ impl<'c> Session<'c> {
             waits,
             listeners: BTreeMap::new(),
             deliveries: Deliveries::default(),
+            worked: BTreeSet::new(),
             marks: FuturesUnordered::new(),
             outcomes: Vec::new(),
         }
@@ -168,6 +171,12 @@ impl<'c> Session<'c> {
                 self.begin();
             }
             self.mark_untouched(None);
+            // After a stop of the server, the worker connects again.
+            if !*self.client.frontend.stopping.borrow() {
+                std::mem::take(&mut self.worked)
+                    .into_iter()
+                    .for_each(|queue| self.mark_connected(queue, false));
+            }
             while self.marks.next().await.is_some() {}
         };
         let _ = timeout(STOP_GRACE, end).await;
@@ -262,6 +271,7 @@ impl<'c> Session<'c> {
 
     fn take(&mut self, call: Call) -> Result<(), Refusal> {
         self.deliveries.ask(&call.operation);
+        self.note_worker(&call.operation);
         if !matches!(call.class(), Class::Poll | Class::Watch) {
             self.pipeline.push(call);
             return Ok(());
@@ -285,11 +295,33 @@ impl<'c> Session<'c> {
         Ok(())
     }
 
-    fn mark_untouched(&mut self, now: Option<Instant>) {
-        for operation in self.deliveries.overdue(now) {
-            let mark = self.call(vec![Call { operation, now: None, bytes: 0 }]);
-            self.marks.push(mark.map(drop).boxed());
+    /// A worker whose slots are full asks for no job on a new connection, but it still announces itself.
+    fn note_worker(&mut self, Operation { queue, kind, .. }: &Operation) {
+        let is_of_worker = match kind {
+            Some(Kind::Take(_) | Kind::Extend(_)) => true,
+            Some(Kind::Attend(attend)) => attend.client.as_ref().is_some_and(|it| it.is_worker),
+            _ => false,
+        };
+        let is_new = is_of_worker && !self.id.is_empty() && !self.worked.contains(queue);
+        if is_new && self.worked.len() < WAITS_MAX && queue.len() <= WAIT_BYTES_MAX {
+            self.worked.insert(queue.clone());
+            self.mark_connected(queue.clone(), true);
         }
+    }
+
+    fn mark_connected(&mut self, queue: String, is_connected: bool) {
+        let kind =
+            Some(Kind::Extend(Extend { connected: Some(is_connected), ..Extend::default() }));
+        self.mark(Operation { queue, kind, ..Operation::default() });
+    }
+
+    fn mark(&mut self, operation: Operation) {
+        let mark = self.call(vec![Call { operation, now: None, bytes: 0 }]);
+        self.marks.push(mark.map(drop).boxed());
+    }
+
+    fn mark_untouched(&mut self, now: Option<Instant>) {
+        self.deliveries.overdue(now).into_iter().for_each(|operation| self.mark(operation));
     }
 
     fn places(&mut self, queue: &str) -> Arc<Semaphore> {

@@ -211,6 +211,7 @@ async fn function_run(call: &Call, target: &Target) -> Result<FunctionRun, Error
     let request = DescribeFunctionRunRequest {
         namespace: call.namespace(),
         function_run_id: target.id.clone(),
+        includes_work_state: false,
     };
     Ok(call.ask(request).await?.run.unwrap_or_default())
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use client::parts::request_id;
 use prost::Message as _;
-use proto::steadfast::api::v1::{RerunFunctionRequest, WorkKind};
+use proto::steadfast::api::v1::{ContinueWorkflowRequest, RerunFunctionRequest, WorkKind};
 use proto::steadfast::jobs::v1::operation::Kind as Operation;
 use proto::steadfast::jobs::v1::{JobId, JobState, Retry};
 use proto::temporal::api::enums::v1::{EventType, ResetReapplyExcludeType};
@@ -47,6 +47,11 @@ pub(super) const TOOL: Tool = Tool {
             Type::Text,
             "For a function run: keep the results of the steps before this one.",
         ),
+        Parameter(
+            "from_failed_step",
+            Type::Flag,
+            "For a failed workflow or function run: keep the steps that have succeeded.",
+        ),
         REASON,
         NAMESPACE,
     ],
@@ -64,7 +69,13 @@ async fn retry(call: &Call) -> Answer {
         call.arguments.refuse(&["from_step"], "anything but a function run")?;
     }
     if target.kind == WorkKind::Workflow && target.activity_id.is_empty() {
-        return reset(call, target).await;
+        return match call.arguments.flag("from_failed_step") {
+            true => continue_workflow(call, target).await,
+            false => reset(call, target).await,
+        };
+    }
+    if target.kind != WorkKind::FunctionRun {
+        call.arguments.refuse(&["from_failed_step"], "a job or an activity")?;
     }
     call.arguments.refuse(&OF_RESET, "anything but the reset of a whole workflow")?;
     match target.activity() {
@@ -101,12 +112,28 @@ async fn rerun(call: &Call, target: Target) -> Answer {
         namespace: call.namespace(),
         function_run_id: target.id,
         from_step: call.text("from_step"),
+        from_failed_step: call.arguments.flag("from_failed_step"),
         // An agent that repeats its call must not double the work.
         only_if_latest: true,
         request_id: request_id(),
     };
     let new = Target::new(WorkKind::FunctionRun, &call.ask(request).await?.function_run_id);
     Ok(new.json().and(object! { "done": "Started this new run." }))
+}
+
+async fn continue_workflow(call: &Call, target: Target) -> Answer {
+    call.arguments.refuse(&OF_RESET, "a continuation")?;
+    let request = ContinueWorkflowRequest {
+        namespace: call.namespace(),
+        workflow_id: target.id.clone(),
+        run_id: target.run_id.clone(),
+        request_id: request_id(),
+        reason: call.reason(),
+        identity: call.identity(),
+        ..Default::default()
+    };
+    let new = Target { run_id: call.ask(request).await?.run_id, ..target };
+    Ok(new.json().and(object! { "done": "Continued the workflow. This is its new run." }))
 }
 
 async fn reset(call: &Call, target: Target) -> Answer {

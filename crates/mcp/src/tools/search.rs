@@ -336,6 +336,7 @@ async fn function_runs(call: &Call, mut pager: Pager) -> Answer {
         .ok_or_else(|| wrong_state(&STATES[..5].join(", ")))?,
     };
     let filter = WorkFilter {
+        is_exact_error: false,
         after: time_text(call, "after")?,
         before: time_text(call, "before")?,
         name: call.text("name"),

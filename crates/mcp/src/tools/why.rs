@@ -75,6 +75,8 @@ async fn explain(call: &Call, target: &Target) -> Result<Explanation, Error> {
         job_id: id(WorkKind::Job),
         function_run_id: id(WorkKind::FunctionRun),
         function_id: id(WorkKind::Function),
+        task_queue: id(WorkKind::TaskQueue),
+        event_name: id(WorkKind::EventName),
         recurring: (target.kind == WorkKind::JobScheduler).then(|| RecurringKey {
             job_queue: target.queue.clone(),
             ..RecurringKey::new(RecurringKind::JobScheduler, &target.id)
@@ -117,6 +119,12 @@ fn suggested(action: &Action, explained: &Target) -> Option<(&'static str, Json)
         ActionKind::RetryActivity => ("retry", activity.json()),
         ActionKind::RetryJob | ActionKind::PromoteJob => ("retry", job.json()),
         ActionKind::RerunFunction => ("retry", named(WorkKind::FunctionRun)),
+        ActionKind::ContinueFunctionRun => {
+            ("retry", named(WorkKind::FunctionRun).and(object! { "from_failed_step": true }))
+        }
+        ActionKind::ContinueWorkflow => {
+            ("retry", whole.json().and(object! { "from_failed_step": true }))
+        }
         ActionKind::ResetWorkflow if action.event_id > 0 => {
             let without_signals = action.without_signals.then_some(true);
             let more = object! { "event_id": action.event_id, "without_signals": without_signals };

@@ -22,6 +22,7 @@
 //!
 //! May use `memory`, `peers`, `registry` and `statistics`.
 
+mod activity_types;
 mod announcements;
 mod describe;
 mod families;
@@ -165,6 +166,7 @@ struct Shared {
     shut_down: ShutDown,
     last_workers: LastWorkers,
     life_signs: LifeSigns,
+    seen_types: activity_types::SeenTypes,
     routes: Arc<Routes>,
     peers: Option<Arc<Peers>>,
     outboxes: Option<Arc<Outboxes>>,
@@ -209,6 +211,7 @@ impl Matching {
                 shut_down: ShutDown::new(Arc::clone(&memory.budget)),
                 last_workers: LastWorkers::default(),
                 life_signs: LifeSigns::default(),
+                seen_types: activity_types::SeenTypes::default(),
                 routes,
                 peers,
                 outboxes,

@@ -24,7 +24,7 @@ use super::{Matching, QueueKind};
 use peers::{PeerRequest, id_of};
 
 pub struct Survey {
-    matching: Matching,
+    pub(super) matching: Matching,
     /// When this node started.
     started: Timestamp,
     remote: Mutex<Remote>,

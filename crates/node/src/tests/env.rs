@@ -113,6 +113,7 @@ pub(super) struct OneNamespace {
     pub(super) missed: AtomicUsize,
     /// A retention that another node has set, and of which this one has not heard.
     pub(super) unheard: Mutex<Option<Duration>>,
+    pub(super) keeps_failures: AtomicBool,
     changes: Notify,
 }
 
@@ -127,6 +128,10 @@ impl NamespaceById for OneNamespace {
             true => NamespaceLookup::Known(namespace),
             false => NamespaceLookup::Deleted(namespace),
         }
+    }
+
+    fn keeps_failures(&self, _: Uuid) -> bool {
+        self.keeps_failures.load(Ordering::SeqCst)
     }
 
     fn expiring(&self) -> Vec<Arc<Namespace>> {
@@ -237,6 +242,7 @@ impl TestEnv {
         });
         let clock = Arc::new(ManualClock::new(now));
         let namespaces = Arc::new(OneNamespace {
+            keeps_failures: AtomicBool::new(false),
             namespace: Mutex::new(Arc::clone(&namespace)),
             deleted: AtomicBool::new(false),
             unknown: AtomicBool::new(false),

@@ -7,14 +7,17 @@ use std::time::Duration;
 use base::sync::lock;
 use bytes::Bytes;
 use engine::workflows::workflow::StartInput;
+use proto::temporal::api::command::v1::command::Attributes;
+use proto::temporal::api::command::v1::{Command, FailWorkflowExecutionCommandAttributes};
 use proto::temporal::api::common::v1::WorkflowType;
-use proto::temporal::api::enums::v1::{EventType, ParentClosePolicy};
+use proto::temporal::api::enums::v1::{CommandType, EventType, ParentClosePolicy};
 use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
 use store::packs::{Cut, Pack, PackState};
 use test_stores::FaultyStore;
 use uuid::Uuid;
 
 use super::env::{RETENTION, TestEnv, complete_workflow, queue, start_child};
+use crate::registry::namespaces::FAILURE_RETENTION;
 use crate::shard::slot_of;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -247,5 +250,25 @@ async fn with_archival_a_run_waits_for_its_archive_and_blocks_no_other() {
     env.pass(10 * SECOND);
     assert_stored(&env, 199).await;
     env.namespaces.change(|namespace| namespace.is_archived = false);
+    assert_stored(&env, 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn failures_outlast_a_retention_that_nobody_has_set() {
+    let (_, env) = with_closed(0).await;
+    env.namespaces.keeps_failures.store(true, SeqCst);
+    env.start("failed").await;
+    let attributes = Attributes::FailWorkflowExecutionCommandAttributes(
+        FailWorkflowExecutionCommandAttributes { failure: Some(Default::default()) },
+    );
+    let command_type = CommandType::FailWorkflowExecution.into();
+    env.work(vec![Command { command_type, attributes: Some(attributes), ..Command::default() }])
+        .await;
+    finish(&env, "completed").await;
+    env.pass(RETENTION);
+    assert_stored(&env, 1).await;
+    env.pass(FAILURE_RETENTION - RETENTION - SECOND);
+    assert_stored(&env, 1).await;
+    env.pass(2 * SECOND);
     assert_stored(&env, 0).await;
 }

@@ -33,8 +33,13 @@ const PAGE_MAX: usize = 2000;
 
 /// All reasons that an alert can have.
 pub fn reasons() -> Vec<String> {
-    let of_queues =
-        [Reason::NoWorker, Reason::NoWorkerOfBuild, Reason::ActivityWorkerGone, Reason::Backlog];
+    let of_queues = [
+        Reason::NoWorker,
+        Reason::NoWorkerOfBuild,
+        Reason::ActivityWorkerGone,
+        Reason::Backlog,
+        Reason::WorkersDiffer,
+    ];
     let of_store = ProblemKind::ALL.into_iter().flat_map(reasons_of);
     let of_server = [DISK_ALMOST_FULL, SERVER_ERRORS, CERTIFICATE_EXPIRES].map(str::to_owned);
     let fault = name(Reason::ServerRefusesWrites);
@@ -57,6 +62,7 @@ pub(super) fn reasons_of(kind: ProblemKind) -> Vec<String> {
         ProblemKind::JobQueues => [
             Reason::NoJobWorker,
             Reason::JobWorkerGone,
+            Reason::Backlog,
             Reason::JobFails,
             Reason::JobsFailed,
             Reason::DeadFlow,
@@ -65,9 +71,11 @@ pub(super) fn reasons_of(kind: ProblemKind) -> Vec<String> {
         .map(name)
         .into(),
         ProblemKind::StuckFunctions => {
-            [Reason::AppUnreachable, Reason::FunctionFails].map(name).into()
+            [Reason::AppUnreachable, Reason::FunctionFails, Reason::NoEventListener]
+                .map(name)
+                .into()
         }
-        ProblemKind::FailedFunctions => vec![name(Reason::FunctionFails)],
+        ProblemKind::FailedFunctions => [Reason::FunctionFails, Reason::TimedOut].map(name).into(),
         ProblemKind::Schedules => {
             [Reason::ScheduleMissedRuns, Reason::ScheduleActionFails].map(name).into()
         }
@@ -91,6 +99,9 @@ pub(super) fn of_problem(
         (Some(key), _) => Vec::from_iter(key.page().into_iter().map(segment)).join("/"),
         _ if !job_queue.is_empty() => format!("job-queues/{}", segment(job_queue)),
         _ if !function_id.is_empty() => format!("functions/{}", segment(function_id)),
+        _ if !problem.event_name.is_empty() => {
+            format!("events?name={}", segment(&problem.event_name))
+        }
         _ if problem.reason() == Reason::FunctionFails => "functions".to_owned(),
         (None, "") => format!("workflows?query={}", segment(query)),
         (None, queue) => format!("task-queues/{}", segment(queue)),

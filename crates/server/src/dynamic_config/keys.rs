@@ -149,6 +149,8 @@ pub(super) const KEYS: &[Key] = keys! {
         "Activities without a workflow may have callbacks, too."
     ["functions.retryInterval"] => limits.function_retry_interval:
         "The pause before each retry of a function's step. Without it, the pauses grow."
+    ["functions.gatewayGracePeriod"] => limits.function_gateway_grace:
+        "How long a 502, 503 or 504 that does not come from the SDK uses up no attempt of a step."
     ["functions.drainTimeout"] => drain_timeout:
         "How long calls of apps may take to end before a stop or a hand-over."
     ["functions.eventChainMax"] => limits.event_chain_max, by set_event_chain_max:

@@ -21,6 +21,8 @@ pub(super) struct Target {
     pub scheduler_id: String,
     pub function_run_id: String,
     pub function_id: String,
+    pub task_queue: String,
+    pub event_name: String,
     /// `None` if the command uses the same ones by itself.
     pub namespace: Option<String>,
     pub address: Option<String>,
@@ -82,6 +84,7 @@ pub(super) fn command(action: &Action, target: &Target) -> Option<String> {
             };
             on_workflow(verb, &[("--event-id", event.as_deref().unwrap_or("EVENT"))])
         }
+        ActionKind::ContinueWorkflow => own("workflow continue", &[workflow_id], &[], target),
         ActionKind::ChangeVersion => {
             on_workflow("workflow pin", &[("--deployment", "DEPLOYMENT"), ("--build-id", "BUILD")])
         }
@@ -145,7 +148,17 @@ fn for_other_work(action: &Action, target: &Target) -> Option<String> {
         ActionKind::RetryJob => own("job retry", &[queue, id], &[], target),
         ActionKind::PromoteJob => own("job promote", &[queue, id], &[], target),
         ActionKind::ResumeJobQueue => own("job resume", &[queue], &[], target),
-        ActionKind::RetryFailedJobs => own("job retry", &[queue], &[("--error", name)], target),
+        ActionKind::RetryFailedJobs => own(
+            "job retry --exact",
+            &[queue],
+            &[("--error", name), ("--after", &action.value)],
+            target,
+        ),
+        ActionKind::SetJobTimeout => own("job set", &[queue], &[("--timeout", "DURATION")], target),
+        ActionKind::ExpectEvent => own("event expect", &[name], &[], target),
+        ActionKind::ContinueFunctionRun => {
+            own("function replay --from-failed-step", &[&run], &[], target)
+        }
         ActionKind::ResumeFunction => {
             own("function resume", &[&named_or(&target.function_id)], &[], target)
         }
@@ -311,8 +324,12 @@ mod tests {
             (ActionKind::RetryJob, "", "job retry mail 7"),
             (ActionKind::PromoteJob, "", "job promote mail 7"),
             (ActionKind::ResumeJobQueue, "", "job resume mail"),
-            (ActionKind::RetryFailedJobs, "no user #", "job retry mail --error 'no user #'"),
-            (ActionKind::RetryFailedJobs, "-ERR", "job retry mail --error=-ERR"),
+            (
+                ActionKind::RetryFailedJobs,
+                "no user #",
+                "job retry --exact mail --error 'no user #'",
+            ),
+            (ActionKind::RetryFailedJobs, "-ERR", "job retry --exact mail --error=-ERR"),
             (ActionKind::ResumeFunction, "--all", "function resume -- --all"),
             (ActionKind::RerunFunction, "01K", "function rerun 01K"),
             (ActionKind::CancelFunctionRun, "01K", "function cancel 01K"),

@@ -30,9 +30,10 @@ pub(super) async fn target(context: &Context<'_>, id: &str) -> Result<Option<Tar
         Err(error) if error.refuses_search() => return Ok(None),
         answer => answer?.found,
     };
+    let is_name = |it: &FoundWork| matches!(it.kind(), WorkKind::TaskQueue | WorkKind::EventName);
     // A task queue often has the name of what runs on it.
-    if found.iter().any(|it| explainable(context, it).is_some()) {
-        found.retain(|it| !matches!(it.kind(), WorkKind::TaskQueue | WorkKind::EventName));
+    if found.iter().any(|it| !is_name(it) && explainable(context, it).is_some()) {
+        found.retain(|it| !is_name(it));
     }
     // So does a job queue, and its explanation covers its schedulers.
     found.retain(|it| it.kind() != WorkKind::JobScheduler || it.id != it.job_queue);
@@ -42,6 +43,9 @@ pub(super) async fn target(context: &Context<'_>, id: &str) -> Result<Option<Tar
     {
         let event = event::describe(context, &only.id).await?;
         found = event.outcomes.iter().filter_map(receiver).collect();
+        if event.outcomes.is_empty() && !event.is_pending {
+            return Ok(Some(Target { event_name: event.name, ..context.place.clone() }));
+        }
         if found.is_empty() {
             let outcomes = event::outcomes(&event).replace('\n', "; ");
             return Err(user_error!("the event {id} has started no run: {outcomes}"));
@@ -90,9 +94,9 @@ fn explainable(context: &Context<'_>, found: &FoundWork) -> Option<Target> {
         WorkKind::JobScheduler => Target { job_queue, scheduler_id: id, ..place },
         WorkKind::Function => Target { function_id: id, ..place },
         WorkKind::FunctionRun => Target { function_run_id: id, ..place },
-        WorkKind::TaskQueue | WorkKind::Event | WorkKind::EventName | WorkKind::Unspecified => {
-            return None;
-        }
+        WorkKind::TaskQueue => Target { task_queue: id, ..place },
+        WorkKind::EventName => Target { event_name: id, ..place },
+        WorkKind::Event | WorkKind::Unspecified => return None,
     })
 }
 

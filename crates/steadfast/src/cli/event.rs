@@ -1,9 +1,10 @@
 //! `steadfast event`.
 
 use proto::steadfast::api::v1::event_outcome::Kind;
+use proto::steadfast::api::v1::work_type::Name;
 use proto::steadfast::api::v1::{
-    DescribeEventRequest, Event, EventOutcome, FunctionRunStatus, ListEventsRequest,
-    SendEventsRequest, SendEventsResponse,
+    DescribeEventRequest, ErrorKey, Event, EventOutcome, FunctionRunStatus, ListEventsRequest,
+    SendEventsRequest, SendEventsResponse, SetExpectedErrorRequest, WorkType,
 };
 use serde::Deserialize;
 
@@ -24,11 +25,23 @@ pub(super) async fn event(context: &Context<'_>, asked: &EventCommand) -> Result
     match asked {
         EventCommand::Send(asked) => send(context, asked).await,
         EventCommand::List(asked) => list(context, asked).await,
+        EventCommand::Expect { name, note } => {
+            expect(context, name, note.clone().unwrap_or_default()).await
+        }
         EventCommand::Show { id } => {
             let event = describe(context, id).await?;
             context.answer(&event.json(context), &text(context, &event))
         }
     }
+}
+
+async fn expect(context: &Context<'_>, name: &str, note: String) -> Result<()> {
+    let work_type = Some(WorkType { name: Some(Name::EventName(name.to_owned())) });
+    let key = Some(ErrorKey { work_type, ..ErrorKey::default() });
+    context
+        .call(SetExpectedErrorRequest { namespace: context.namespace.clone(), key, note })
+        .await?;
+    context.confirm(&object! { "name": name }, &format!("The events {name} need no listener."))
 }
 
 async fn send(context: &Context<'_>, asked: &SendEvent) -> Result<()> {
@@ -42,11 +55,16 @@ async fn send(context: &Context<'_>, asked: &SendEvent) -> Result<()> {
     };
     let request =
         SendEventsRequest { namespace: context.namespace.clone(), json, ..Default::default() };
-    let SendEventsResponse { ids, dropped_fields, failing_rules, .. } =
+    let SendEventsResponse { ids, dropped_fields, failing_rules, unheard_names, .. } =
         context.call(request).await?;
     if !failing_rules.is_empty() {
         remark(&format!(
             "An event lacks a part of the workflow id of these rules: {failing_rules:?}\n"
+        ));
+    }
+    if !unheard_names.is_empty() {
+        remark(&format!(
+            "No trigger or rule has these names, so only a run that waits for one gets it: {unheard_names:?}\n"
         ));
     }
     if !dropped_fields.is_empty() {

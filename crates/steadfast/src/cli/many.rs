@@ -1,4 +1,4 @@
-//! Acts on many jobs or function runs: shows the count and a sample, asks, and follows the server's progress.
+//! Acts on many jobs, function runs or workflows: shows the count and a sample, asks, and follows the server's progress.
 
 use std::io::{IsTerminal as _, stderr, stdin};
 use std::process::ExitCode;
@@ -9,7 +9,7 @@ use platform::signals::Signal;
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{
     BulkAction, BulkTarget, DescribeBulkActionRequest, PreviewBulkActionRequest,
-    PreviewBulkActionResponse, StartBulkActionRequest, WorkFilter,
+    PreviewBulkActionResponse, RepeatedStep, StartBulkActionRequest, WorkFilter,
 };
 use proto::temporal::api::enums::v1::BatchOperationState;
 use proto::temporal::api::workflowservice::v1::{
@@ -45,6 +45,7 @@ pub(super) fn work_filter(filter: &Filter) -> WorkFilter {
         before: time(filter.before),
         name: text(&filter.name),
         error: text(&filter.error),
+        is_exact_error: filter.exact,
         text: text(&filter.text),
         id: text(&filter.id),
     }
@@ -63,6 +64,7 @@ pub(super) struct Report {
     skipped: i64,
     failed: i64,
     sample: Vec<BulkTarget>,
+    repeated_steps: Vec<RepeatedStep>,
     failures: Vec<BulkTarget>,
     stop_reason: String,
 }
@@ -116,11 +118,13 @@ impl Report {
             State::Done => "done",
         };
         let action = (self.verb != Verb::Unspecified).then(|| infinitive(self.verb));
+        let step = |it: &RepeatedStep| object! { "name": it.name, "count": it.count, "succeeded": it.succeeded_count };
         object! {
             "action": action, "state": state, "batchId": given(&self.id), "count": self.count,
             "done": self.done, "skipped": self.skipped, "failed": self.failed,
             "sample": targets(&self.sample), "failures": targets(&self.failures),
             "stopReason": given(&self.stop_reason),
+            "repeatedSteps": Vec::from_iter(self.repeated_steps.iter().map(step)),
         }
     }
 
@@ -163,6 +167,7 @@ fn forms(verb: Verb) -> (&'static str, &'static str, &'static str) {
         Verb::Remove => ("Removed", "Removing", "job"),
         Verb::Cancel => ("Canceled", "Canceling", "run"),
         Verb::Replay => ("Replayed", "Replaying", "run"),
+        Verb::Continue => ("Continued", "Continuing", "workflow"),
         Verb::Unspecified => ("Changed", "Changing", "execution"),
     }
 }
@@ -181,15 +186,13 @@ pub(super) async fn act(
     scope: &str,
 ) -> Result<ExitCode> {
     let verb = action.verb();
-    let PreviewBulkActionResponse { count, sample, snapshot, left_out_count, .. } =
-        preview(context, &action).await?;
-    if left_out_count > 0 {
-        let runs = counted(left_out_count, "run");
-        remark(&format!(
-            "This leaves out {runs} whose work another run repeats. --force leaves out none.\n"
-        ));
+    let preview = preview(context, &action).await?;
+    remark(&left_out(&preview, forms(verb).2));
+    if verb == Verb::Continue && !action.ids.is_empty() && preview.count == 0 {
+        return Err(user_error!("nothing has changed; start the workflow again, or pass --force"));
     }
-    let mut report = Report { verb, count, sample, ..Report::default() };
+    let PreviewBulkActionResponse { count, sample, snapshot, repeated_steps, .. } = preview;
+    let mut report = Report { verb, count, sample, repeated_steps, ..Report::default() };
     let needs_consent = !many.yes && !many.dry_run && action.ids.is_empty();
     let shown = shown(context, &report, scope);
     if count > 0 && !context.is_json {
@@ -219,6 +222,40 @@ pub(super) async fn act(
     context.call(start).await?;
     report.state = State::Running;
     if many.no_wait { report.print(context) } else { watch(context, report, interrupts).await }
+}
+
+/// Says which runs only `--force` takes, and why.
+fn left_out(preview: &PreviewBulkActionResponse, noun: &str) -> String {
+    if preview.left_out_count == 0 {
+        return String::new();
+    }
+    let line = |run: &BulkTarget| printable(&format!("  {}: {}", run.id, run.error)) + "\n";
+    let lines = String::from_iter(preview.left_out_sample.iter().map(line));
+    format!(
+        "This leaves out {}. --force leaves out none.\n{lines}",
+        counted(preview.left_out_count, noun)
+    )
+}
+
+/// The steps that a continuation runs again.
+fn repeated(report: &Report) -> String {
+    let line = |step: &RepeatedStep| {
+        let succeeded = (step.succeeded_count > 0)
+            .then(|| format!(", of which {} had succeeded", number(step.succeeded_count)));
+        printable(&format!(
+            "  {}: {}{}",
+            step.name,
+            counted(step.count, "time"),
+            succeeded.unwrap_or_default()
+        )) + "\n"
+    };
+    match (report.verb, &report.repeated_steps[..]) {
+        (Verb::Continue, []) => "No step runs again.\n".to_owned(),
+        (Verb::Continue, steps) => {
+            format!("These steps run again:\n{}", String::from_iter(steps.iter().map(line)))
+        }
+        _ => String::new(),
+    }
 }
 
 async fn preview(context: &Context<'_>, action: &BulkAction) -> Result<PreviewBulkActionResponse> {
@@ -252,7 +289,7 @@ fn shown(context: &Context<'_>, report: &Report, scope: &str) -> String {
         _ => "match",
     };
     let sentence = printable(&format!("{targets} {scope} {ending}:"));
-    format!("{sentence}\n{}", table(columns, &rows, context.style))
+    format!("{sentence}\n{}{}", table(columns, &rows, context.style), repeated(report))
 }
 
 /// `what` is such as "retry 3 jobs".

@@ -91,8 +91,10 @@ async fn show(context: &Context<'_>) -> Result<()> {
     let retention = wanted(context).await?;
     let report = report(context, retention).await?;
     let waiting = report.problems.first();
+    let of_failures = report.failure_retention.map(|span| duration(Some(&span)));
     let json = object! {
         "namespace": context.namespace, "retentionSeconds": retention.as_secs_f64(),
+        "failureRetentionSeconds": of_failures.unwrap_or(retention).as_secs_f64(),
         "waitsSince": rfc_3339(of_wire(waiting.and_then(|it| it.since))), "olderRuns": report.expired_runs,
     };
     let mut lines = vec![format!(
@@ -100,6 +102,9 @@ async fn show(context: &Context<'_>) -> Result<()> {
         context.namespace,
         precise(retention)
     )];
+    lines.extend(of_failures.map(|span| {
+        format!("Nobody has set it, so runs that have failed, timed out or were terminated stay for {}.", precise(span))
+    }));
     if let Some(waiting) = waiting {
         let runs = counted(report.expired_runs, "closed run");
         lines.extend([

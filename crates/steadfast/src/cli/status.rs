@@ -5,6 +5,7 @@ mod storage;
 use std::process::ExitCode;
 
 use self::storage::{seconds, size};
+use api::Alerting;
 use api::storage::problems::DISK_FILLS_UP;
 use engine::explain::plain;
 use engine::values::time::duration;
@@ -63,6 +64,7 @@ pub(super) async fn status(context: &Context<'_>, asked: &StatusArguments) -> Re
         Err(_) if rows.iter().any(|row| row.level == Level::Error) => Default::default(),
         Err(error) => return Err(error),
     };
+    rows.extend(health.as_ref().and_then(|(server, _)| no_receiver(server)));
     let (server, about_server) = server(context, health.as_ref());
     let (sites, about_sites) =
         health.as_ref().and_then(|(_, it)| it.sites.as_ref()).map(sites).unzip();
@@ -178,6 +180,19 @@ fn problems_of_server((server, cluster): &Health) -> Vec<Row> {
         }
     }
     rows
+}
+
+/// It does not need attention, because a monitor may call `status --check` in place of alerts.
+fn no_receiver(server: &DescribeServerResponse) -> Option<Row> {
+    server.lacks_alert_receiver.then(|| Row {
+        level: Level::Info,
+        reason: "NoAlertReceiver".to_owned(),
+        summary: Alerting::NO_RECEIVER.to_owned(),
+        detail: Alerting::ADD_RECEIVER.to_owned(),
+        count: 1,
+        since: None,
+        command: None,
+    })
 }
 
 fn full_disk(server: &DescribeServerResponse) -> Option<Row> {
@@ -297,6 +312,10 @@ fn why(context: &Context<'_>, problem: &Problem) -> Option<String> {
         vec![("--job-queue", problem.job_queue.as_str()), ("--job-id", &problem.job_id)]
     } else if let Some(workflow) = example {
         return context.command("why", &[workflow], &[]);
+    } else if !problem.event_name.is_empty() {
+        vec![("--event-name", problem.event_name.as_str())]
+    } else if problem.reason() == Reason::WorkersDiffer {
+        vec![("--task-queue", problem.task_queue.as_str())]
     } else if !problem.function_run_id.is_empty() {
         vec![("--function-run", problem.function_run_id.as_str())]
     } else {

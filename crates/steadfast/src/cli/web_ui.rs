@@ -51,6 +51,8 @@ pub(super) fn path(namespace: &str, target: &Target) -> String {
     let ids: &[&str] = match target {
         Target { function_run_id: id, .. } if !id.is_empty() => &["function-runs", id],
         Target { function_id: id, .. } if !id.is_empty() => &["functions", id],
+        Target { task_queue, .. } if !task_queue.is_empty() => &["task-queues", task_queue],
+        Target { event_name, .. } if !event_name.is_empty() => &["events"],
         Target { job_queue, job_id, .. } if !job_id.is_empty() => {
             &["job-queues", job_queue, "jobs", job_id]
         }

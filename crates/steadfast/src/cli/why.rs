@@ -65,6 +65,8 @@ async fn explained(context: &Context<'_>, asked: &Why) -> Result<(Explanation, T
         job_id: id(&asked.job_id),
         function_run_id: id(&asked.function_run),
         function_id: id(&asked.function_id),
+        task_queue: id(&asked.task_queue),
+        event_name: id(&asked.event_name),
         ..context.place.clone()
     };
     let is_any_kind = asked.workflow_id.is_some()
@@ -91,6 +93,13 @@ async fn explained(context: &Context<'_>, asked: &Why) -> Result<(Explanation, T
         Ok(why) => Ok((why, target)),
         Err(status) if is_missing(&status) && status.message().contains("not found") => {
             Err(not_found(context, &target, is_any_kind).await)
+        }
+        Err(status)
+            if is_missing(&status) && !target.job_queue.is_empty() && target.job_id.is_empty() =>
+        {
+            let meant =
+                missing::job_queues(context, &target.job_queue).await.map(|it| format!("; {it}"));
+            Err(user_error!("{}{}", context.refusal(&status).await, meant.unwrap_or_default()))
         }
         // The server says which activity of a workflow or which job is not there.
         Err(status) => Err(context.refusal(&status).await),
@@ -137,6 +146,8 @@ async fn ask(context: &Context<'_>, target: &Target) -> Result<Explanation, Stat
         job_id: target.job_id,
         function_run_id: target.function_run_id,
         function_id: target.function_id,
+        task_queue: target.task_queue,
+        event_name: target.event_name,
         recurring,
     };
     Ok(context.client.call(request).await?.explanation.unwrap_or_default())
@@ -154,6 +165,8 @@ fn subject(target: &Target) -> (&'static str, &str) {
         ("job-queue", &target.job_queue),
         ("function-run", &target.function_run_id),
         ("function", &target.function_id),
+        ("task-queue", &target.task_queue),
+        ("event-name", &target.event_name),
         ("schedule", &target.schedule_id),
         ("activity", &target.activity_id),
     ];
@@ -288,7 +301,7 @@ async fn not_found(context: &Context<'_>, target: &Target, is_any_kind: bool) ->
         _ => None,
     };
     if is_any_kind && meant.is_none() {
-        meant = any_id::similar(context, id).await;
+        meant = any_id::similar(context, id).await.or(missing::job_queues(context, id).await);
     }
     let list = match what {
         "workflow" | "schedule" => context.command(&format!("{what} list"), &[], &[]),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api::Alerting;
 use base::hosts::is_loopback;
 use base::secret::Secret;
 use clap::Args;
@@ -71,7 +72,7 @@ pub(crate) struct AlertFlags {
     #[arg(env = "STEADFAST_ALERT_REPEAT")]
     alert_repeat: Option<Duration>,
 
-    /// Report a task queue whose oldest task has waited this long. Default: 5m.
+    /// Report a task queue or a job queue whose oldest task or job has waited this long. Default: 5m.
     #[arg(long, help_heading = HEADING, value_name = "SPAN", value_parser = parse_span)]
     #[arg(env = "STEADFAST_ALERT_BACKLOG_AGE")]
     alert_backlog_age: Option<Duration>,
@@ -137,7 +138,7 @@ impl AlertFlags {
             repeat: self.alert_repeat.unwrap_or(minutes(12 * 60)),
         };
         let thresholds = Thresholds {
-            backlog_age: self.alert_backlog_age.unwrap_or(minutes(5)),
+            backlog_age: self.backlog_age(),
             disk_free_percent: self.alert_disk_free.unwrap_or(10),
         };
         let ignored = self.alert_ignore.clone();
@@ -145,6 +146,19 @@ impl AlertFlags {
         let options = AlertSettings { receivers, monitors, timing, thresholds, ignored, ui_url };
         Ok(Some(options)
             .filter(|options| !options.receivers.is_empty() || !options.monitors.is_empty()))
+    }
+
+    fn backlog_age(&self) -> Duration {
+        self.alert_backlog_age.unwrap_or(Alerting::default().backlog_age)
+    }
+
+    /// `needs_receiver` is set for a server whose problems somebody must hear of.
+    pub(crate) fn alerting(&self, needs_receiver: bool) -> Alerting {
+        let has_receiver = !self.alert_webhook.is_empty() || !self.alert_email.is_empty();
+        Alerting {
+            backlog_age: self.backlog_age(),
+            lacks_receiver: needs_receiver && !has_receiver,
+        }
     }
 
     fn mailer(&self) -> Result<Option<Mailer>, FlagError> {

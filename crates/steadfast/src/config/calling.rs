@@ -39,6 +39,10 @@ pub(crate) struct Filter {
     #[arg(long, help_heading = FILTER, value_name = "TEXT", value_parser = parse_text)]
     pub error: Option<String>,
 
+    /// Only the group of `status` and the overview whose error is --error, and no error that has it as a part.
+    #[arg(long, help_heading = FILTER)]
+    pub exact: bool,
+
     /// A part of the id, the name, the error or the data.
     #[arg(long, alias = "search", help_heading = FILTER, value_parser = parse_text)]
     pub text: Option<String>,

@@ -21,6 +21,15 @@ Examples:
         /// The id that the server has given it.
         id: String,
     },
+    /// Mark the events of a name as needing no listener, so that they are not reported.
+    Expect {
+        /// The name of the events.
+        #[arg(value_parser = parse_text)]
+        name: String,
+        /// Why, for others.
+        #[arg(long, value_name = "TEXT")]
+        note: Option<String>,
+    },
 }
 
 #[derive(Debug, Clone, Args)]

@@ -57,7 +57,10 @@ Examples:
         /// Keep the results of the steps before this one.
         #[arg(long, value_name = "STEP", value_parser = parse_text)]
         from_step: Option<String>,
-        /// Also the runs that have run again, and those that their parent invokes again.
+        /// Keep the results of the steps that have succeeded. This leaves out the runs in which work began after the failure.
+        #[arg(long, conflicts_with = "from_step")]
+        from_failed_step: bool,
+        /// Also the runs whose work is done, open or withdrawn, and all others that a replay leaves out.
         #[arg(long)]
         force: bool,
     },

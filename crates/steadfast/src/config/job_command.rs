@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::calling::{Data, Filter, Limit, Many, parse_text};
+use super::span::parse_span;
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum JobCommand {
@@ -70,6 +71,18 @@ Examples:
         /// Also remove the delayed jobs.
         #[arg(long)]
         delayed: bool,
+    },
+    /// Change the settings of a queue.
+    #[command(after_help = "\
+Examples:
+  steadfast job set emails --timeout 10m")]
+    Set {
+        /// The queue.
+        #[arg(value_parser = parse_text)]
+        queue: String,
+        /// An attempt fails after this time, and its worker loses the lock. 0 is no limit.
+        #[arg(long, value_name = "SPAN", value_parser = parse_span)]
+        timeout: Duration,
     },
     /// Pause a queue. Active jobs go on, and no other job begins.
     Pause(Queue),

@@ -144,7 +144,7 @@ pub(crate) struct StatusArguments {
 pub(crate) struct Why {
     /// The id of any work. If several things have it, a workflow comes first.
     #[arg(value_name = "ID")]
-    #[arg(required_unless_present_any = ["activity_id", "schedule_id", "job_queue", "job_id", "function_run", "function_id"])]
+    #[arg(required_unless_present_any = ["activity_id", "schedule_id", "job_queue", "job_id", "function_run", "function_id", "task_queue", "event_name"])]
     pub workflow_id: Option<String>,
 
     /// Temporal's command line has this flag before the workflow id.
@@ -180,6 +180,16 @@ pub(crate) struct Why {
     #[arg(long)]
     #[arg(conflicts_with_all = ["workflow_id", "run_id", "activity_id", "schedule_id", "job_queue", "function_run"])]
     pub function_id: Option<String>,
+
+    /// A task queue as a whole.
+    #[arg(long)]
+    #[arg(conflicts_with_all = ["workflow_id", "run_id", "activity_id", "schedule_id", "job_queue", "function_run", "function_id"])]
+    pub task_queue: Option<String>,
+
+    /// All events of a name.
+    #[arg(long, value_name = "NAME")]
+    #[arg(conflicts_with_all = ["workflow_id", "run_id", "activity_id", "schedule_id", "job_queue", "function_run", "function_id", "task_queue"])]
+    pub event_name: Option<String>,
 
     /// End with the exit code 2 if it is stuck, failing or overdue.
     #[arg(long)]

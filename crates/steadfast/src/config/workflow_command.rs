@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand, ValueEnum};
 use jiff::Timestamp;
 
-use super::calling::{Input, Limit, parse_text, parse_time};
+use super::calling::{Input, Limit, Many, parse_text, parse_time};
 use super::span::parse_span;
 
 #[derive(Debug, Clone, Subcommand)]
@@ -44,7 +44,14 @@ Examples:
     Cancel(Change),
     /// End a workflow at once. Its code cannot clean up.
     Terminate(Change),
-    /// Continue from an earlier point, as a new run. This terminates the open run, and all later steps run again.
+    /// Continue failed workflows from the step that has failed. The steps that have succeeded are kept.
+    #[command(override_usage = "steadfast workflow continue [OPTIONS] <ID...|--all|FILTER>")]
+    #[command(after_help = "\
+Examples:
+  steadfast workflow continue order-1
+  steadfast workflow continue --type Order --after yesterday --dry-run")]
+    Continue(ContinueWorkflows),
+    /// Go back to an earlier point, as a new run. This terminates the open run, and all later steps run again.
     #[command(after_help = "\
 Examples:
   steadfast workflow reset order-1 --to last-task
@@ -222,6 +229,47 @@ pub(crate) struct Change {
     /// Scripts pass it. As with a job, a change of one named run asks nothing.
     #[arg(short = 'y', long = "yes", hide = true)]
     _yes: bool,
+}
+
+#[derive(Debug, Clone, Args)]
+#[command(group = clap::ArgGroup::new("chosen").required(true).multiple(true))]
+pub(crate) struct ContinueWorkflows {
+    /// The ids of workflows whose latest runs have failed, timed out or were terminated.
+    #[arg(value_name = "ID", group = "chosen", value_parser = parse_text)]
+    pub ids: Vec<String>,
+
+    /// All such workflows.
+    #[arg(long, group = "chosen", conflicts_with = "ids")]
+    pub all: bool,
+
+    /// Only those of this type.
+    #[arg(long = "type", value_name = "TYPE", group = "chosen", value_parser = parse_text)]
+    pub workflow_type: Option<String>,
+
+    /// Only those that match this filter, as in `workflow list`.
+    #[arg(short, long, group = "chosen", value_parser = parse_text)]
+    pub query: Option<String>,
+
+    /// Only those that have ended from this time on, such as 2h, yesterday or 2026-03-17.
+    #[arg(long, alias = "since", value_name = "TIME", group = "chosen")]
+    #[arg(allow_hyphen_values = true, value_parser = parse_time)]
+    pub after: Option<Timestamp>,
+
+    /// Only those that have ended up to this time.
+    #[arg(long, alias = "until", value_name = "TIME", group = "chosen")]
+    #[arg(allow_hyphen_values = true, value_parser = parse_time)]
+    pub before: Option<Timestamp>,
+
+    /// Continue from the last step with this name, in place of the one that has failed.
+    #[arg(long, value_name = "STEP", value_parser = parse_text)]
+    pub from_step: Option<String>,
+
+    /// Also continue the runs in which work began after the failure, or that would repeat what has succeeded.
+    #[arg(long)]
+    pub force: bool,
+
+    #[command(flatten)]
+    pub many: Many,
 }
 
 #[derive(Debug, Clone, Args)]

@@ -24,6 +24,7 @@ use crate::error::ProcessError;
 use crate::notice::{Notice, announce_slow_join};
 use crate::stop;
 use crate::storage::{Endings, Obstacle, Storage};
+use api::Alerting;
 use server::alerts::AlertOptions;
 use server::{Extras, Options, Server, program};
 
@@ -291,12 +292,23 @@ impl Process {
         // From now on, new connections wait for the server.
         self.waiting = None;
         let (mcp_allows_writes, is_trial) = (self.dev.mcp_allow_writes, self.dev.trial);
+        let alerting = self.dev.alerts.alerting(self.dev.is_production && !is_trial);
+        if alerting.lacks_receiver && !self.has_worked {
+            tracing::warn!("{} {}", Alerting::NO_RECEIVER, Alerting::ADD_RECEIVER);
+        }
         let started = async {
             let ports = self.sockets.as_ref().map(Sockets::ports).transpose()?;
             let options = Options { cluster, ports, ..options };
             let ui_path = self.dev.ui_path().to_owned();
-            let extras =
-                Extras { ui_path, cold, growth, app_transport: None, mcp_allows_writes, is_trial };
+            let extras = Extras {
+                ui_path,
+                cold,
+                growth,
+                app_transport: None,
+                mcp_allows_writes,
+                is_trial,
+                alerting,
+            };
             Ok(program::start(options, Arc::clone(&store), extras).await?)
         };
         let started: Result<_, Obstacle> = started.await;

@@ -145,6 +145,7 @@ impl Executions {
                 }
             }
             Observation::Schedule(result, count) => self.schedules.add(*result, *count),
+            Observation::WorkerHasType { .. } => {}
             Observation::StreamCreated => self.streams_created += 1,
             Observation::StreamAppended { bytes } => {
                 self.stream_appends += 1;

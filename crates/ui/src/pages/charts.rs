@@ -27,6 +27,9 @@ async fn show(view: View, values: Values) -> Result<Response, Failure> {
         Name::WorkflowType(_) => (Place::Workflows, "a whole run"),
         Name::JobQueue(_) => (Place::JobQueues, "a job's last attempt"),
         Name::FunctionId(_) => (Place::Functions, "a whole run"),
+        Name::EventName(_) => {
+            return Err(Failure::new(Failure::INVALID_ARGUMENT, "Events have no charts."));
+        }
     };
     let main = html! {
         div.row {

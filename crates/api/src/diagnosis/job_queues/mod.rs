@@ -34,6 +34,8 @@ use crate::WireError;
 const JOBS_MAX: usize = 4;
 /// How many queues are examined at a time.
 const AT_A_TIME: usize = 8;
+/// With more queues that may have a problem, the search drops those with the least telling signs.
+const SUSPECTS_MAX: usize = 4000;
 /// How many ids one `get` takes.
 const IDS_MAX: usize = 1000;
 
@@ -60,7 +62,7 @@ impl Diagnosis<'_> {
             return Err(WireError::not_found(format!("there is no job queue {name}")));
         }
         if id.is_empty() {
-            let (signs, _) = suspicion(&described, server.now);
+            let (signs, _) = suspicion(&described, server);
             let signs = Suspicion { workers: true, schedulers: described.schedulers > 0, ..signs };
             let recurring = self.recurring_in(&described).await?;
             let why =
@@ -132,14 +134,22 @@ impl Diagnosis<'_> {
         max: usize,
     ) -> Result<JobProblems, WireError> {
         let (mut suspects, mut changes_at) = (Vec::new(), None::<Timestamp>);
-        for queue in self.frontend.node.shards.all_job_queues(self.namespace, server.now).await? {
-            let (signs, at) = suspicion(&queue, server.now);
+        let (shards, mut suspect_count) = (&self.frontend.node.shards, 0);
+        let examine = |queue: Queue| {
+            let (signs, at) = suspicion(&queue, server);
             // Workers come and go without a write.
             let again = signs.workers.then(|| server.now.after(NEGLECTED_AFTER));
             changes_at = [changes_at, at, again].into_iter().flatten().min();
-            suspects.extend((signs != Suspicion::default()).then_some((signs, queue)));
-        }
-        let mut is_complete = suspects.len() <= max;
+            if signs != Suspicion::default() {
+                suspect_count += 1;
+                suspects.push((signs, queue));
+            }
+            if suspects.len() > SUSPECTS_MAX + max {
+                suspects = most_telling(std::mem::take(&mut suspects), SUSPECTS_MAX / 2 + max);
+            }
+        };
+        shards.visit_job_queues(self.namespace, server.now, examine).await?;
+        let mut is_complete = suspect_count <= max;
         // One more lets the caller say that there are others.
         let suspects = most_telling(suspects, max + 1);
         let effort = Effort::shared(&suspects);

@@ -95,6 +95,8 @@ impl Transaction<'_> {
             self.inquire(row)
         } else if is_in(Table::Review) {
             self.go_on_reviewing(&row)
+        } else if is_in(Table::Flush) {
+            self.go_on_flushing(&row)
         } else if is_in(Table::Held) {
             self.held_is_due(&row)
         } else if is_in(Table::Windows) {

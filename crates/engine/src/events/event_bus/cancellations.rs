@@ -1,15 +1,16 @@
 //! Cancels many runs of a function. Run ids sort by time, so this goes through a range of rows, a page at a time.
 //!
-//! The runs of a backlog do not exist yet. Each of them looks at the cancellations when it starts.
+//! An event that waits in a debounce, a batch or a backlog has no run yet. That run looks at the cancellations when it starts.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use proto::steadfast::api::v1 as api;
-use serde_json::Value;
 use ulid::Ulid;
 
 use super::keys::Table;
 use super::transaction::{Decided, PAGE, Transaction, decode, later};
-use crate::events::functions::{Expression, Variables};
+use crate::events::functions::{Event, Expression, Variables};
 use crate::owned_rows::key::after;
 use crate::values::formats::event_bus::{Cancellation, Run};
 use crate::values::formats::functions::{Cancel, news};
@@ -24,8 +25,12 @@ fn runs_from(millis: i64) -> Bytes {
     Table::Runs.row(id_at(millis, 0))
 }
 
+fn nanos(time: Option<&proto::Timestamp>) -> i64 {
+    time.map_or(0, |time| Timestamp::from_proto(time).0)
+}
+
 fn millis(time: Option<&proto::Timestamp>) -> i64 {
-    time.map_or(0, |time| Timestamp::from_proto(time).millis())
+    Timestamp(nanos(time)).millis()
 }
 
 fn cancel_by(cancellation: &api::Cancellation) -> Cancel {
@@ -46,24 +51,25 @@ impl Transaction<'_> {
             Table::Cancellations.row(&cancellation.id),
             runs_from(millis(cancellation.created_after.as_ref())),
         );
+        // An event that is accepted from now on must be later, even if the clock stands still.
+        (self.head.last_time, self.head.canceled_at) = (now.0, now.0);
         self.set_timer(now.0, &key);
         self.put(key, &Cancellation { cancellation: cancellation.clone(), next });
         cancellation
     }
 
-    /// What cancels a late run, if a cancellation covers its nominal start and its first event.
+    /// What cancels the run of an event: a cancellation that covers the time of the event, or the nominal start of a late run.
     pub(super) fn missed_cancellation(
         &mut self,
         function_id: &str,
+        event: &Event,
         nominal_start: i64,
-        parsed: &Value,
     ) -> Decided<Option<Cancel>> {
-        if nominal_start == 0 {
+        if nominal_start == 0 && self.head.canceled_at < event.time {
             return Ok(None);
         }
-        let started = Timestamp(nominal_start).millis();
         // A cancellation covers nothing after the time in its id.
-        let first = Table::Cancellations.row(id_at(started, 0));
+        let first = Table::Cancellations.row(id_at(Timestamp(event.time).millis(), 0));
         let mut range = first..Table::Cancellations.key().range().end;
         loop {
             let rows = self.rows.scan(range.clone(), 16 * PAGE)?;
@@ -71,10 +77,11 @@ impl Transaction<'_> {
             range.start = after(last);
             for (key, row) in rows {
                 let it = decode::<Cancellation>(&key, row)?.cancellation;
-                let times = millis(it.created_after.as_ref())..=millis(it.created_before.as_ref());
+                let times =
+                    nanos(it.created_after.as_ref()).max(1)..=nanos(it.created_before.as_ref());
                 if it.function_id == function_id
-                    && times.contains(&started)
-                    && self.meets_condition(&it.condition, parsed)
+                    && (times.contains(&event.time) || times.contains(&nominal_start))
+                    && self.meets_condition(&it.condition, event)
                 {
                     return Ok(Some(cancel_by(&it)));
                 }
@@ -82,10 +89,21 @@ impl Transaction<'_> {
         }
     }
 
-    fn meets_condition(&mut self, condition: &str, parsed: &Value) -> bool {
+    fn meets_condition(&mut self, condition: &str, event: &Event) -> bool {
         Expression::optional(condition, Variables::Event).is_ok_and(|test| {
-            test.is_none_or(|test| self.evaluate(|work| test.matches(parsed, work)) == Ok(true))
+            test.is_none_or(|test| {
+                self.evaluate(|work| test.matches(&event.parsed(), work)) == Ok(true)
+            })
         })
+    }
+
+    /// How long an event may wait in the function's debounce or batch.
+    fn held_for(&self, function_id: &str) -> Duration {
+        let Some(function) = self.context.catalog.function(function_id) else {
+            return Duration::ZERO;
+        };
+        let debounce = function.debounce.as_ref().map(|debounce| debounce.period);
+        debounce.max(function.batch.as_ref().map(|batch| batch.timeout)).unwrap_or_default()
     }
 
     pub(super) fn go_on_cancelling(&mut self, key: &Bytes) -> Decided {
@@ -105,8 +123,10 @@ impl Transaction<'_> {
             }
         }
         let next = runs.last().map(|(last, _)| after(last)).unwrap_or_default();
+        let kept_for =
+            self.context.retention.saturating_add(self.held_for(&cancellation.function_id));
         self.set_timer(
-            if next.is_empty() { later(self.time(), self.context.retention) } else { self.time() },
+            if next.is_empty() { later(self.time(), kept_for) } else { self.time() },
             key,
         );
         self.put(key.clone(), &Cancellation { cancellation, next });

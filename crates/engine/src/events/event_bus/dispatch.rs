@@ -29,6 +29,9 @@ impl Transaction<'_> {
         let parsed = LazyCell::new(|| event.parsed());
         let (context, uses_max) = (self.context, self.rows.uses + USES_MAX);
         let mut position = std::mem::take(&mut self.head.position);
+        if position == Position::default() {
+            self.count_if_unheard(event)?;
+        }
         loop {
             let is_next = |name: &str| name.as_bytes() > &position.after[..];
             let served = match position.stage {

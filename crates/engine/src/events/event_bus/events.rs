@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::flow::CANCELED;
 use super::keys;
 use super::keys::Table;
 use super::transaction::{Decided, PAGE, Transaction, later};
@@ -86,7 +87,7 @@ impl Transaction<'_> {
 
     pub(super) fn remember_start_for_id(&mut self, receiver: [&str; 2], event: &Event) {
         if let Some(row) = start_row(receiver, event) {
-            let function_id = if let ["function", id] = receiver { id } else { "" };
+            let function_id = if let ["function" | CANCELED, id] = receiver { id } else { "" };
             // The queues of a singleton's keys move at their own pace, so an earlier event may come second.
             let begins = Timestamp(event.time).before(OWN_ID_TIME).0;
             self.open_window(row, function_id, begins, later(event.time, OWN_ID_TIME));
@@ -174,7 +175,7 @@ impl Transaction<'_> {
         let pinned_from = pinned_from?;
         let mut has_removed = !outcomes.is_empty();
         outcomes.into_iter().for_each(|(key, _)| self.remove(key));
-        let mut oldest = None;
+        let (mut oldest, mut done) = (None, Ok(()));
         for (key, _) in events {
             let time = signed_at(&key, 1);
             if self.expires(time) > now || time > self.head.dispatched {
@@ -188,6 +189,8 @@ impl Transaction<'_> {
             let event: Event = self.get(&key)?.unwrap_or_default();
             event.buckets.iter().for_each(|bucket| self.remove(keys::filed(bucket, time)));
             filed_by_own_id(&event).into_iter().for_each(|row| self.remove(row));
+            // It goes on after a missing row, so that one read also gets those of the next events.
+            done = done.and(self.forget_unheard(&event));
             self.remove(Table::EventIds.row(&event.id));
             self.remove(key);
             (self.head.kept_from, has_removed) = (time + 1, true);
@@ -197,6 +200,6 @@ impl Transaction<'_> {
             Some(time) => self.trim_after(time),
             None => self.head.has_trim_timer = false,
         }
-        Ok(())
+        done
     }
 }

@@ -22,6 +22,7 @@ const BATCH_SIZE_MAX: usize = 10 << 20;
 /// How the names of windows begin. They are part of stored keys.
 const IDEMPOTENCY: &str = "idempotency";
 const RATE_LIMIT: &str = "rate limit";
+pub(super) const CANCELED: &str = "canceled";
 const IDEMPOTENCY_TIME: Duration = Duration::from_secs(24 * 3600);
 pub(super) const SAME_ID: &str = "an event with the same id has started it within 24 hours";
 pub(super) const REPEAT: &str = "it repeats an event with the same id and data";
@@ -44,12 +45,13 @@ impl Transaction<'_> {
         if let Some(batch) = function.batch.as_ref().filter(is_batched) {
             return self.batch(function, batch, event, parsed);
         }
-        if let Some(why) = self.admit(function, event, parsed)? {
+        let is_canceled = self.is_canceled(&function.id, event)?;
+        if let Some(why) = self.admit(function, event, parsed, is_canceled)? {
             self.drop_event(&function.id, event, OutcomeKind::Skipped, &why)?;
         } else if let Some(debounce) = &function.debounce {
             self.debounce(function, debounce, event, parsed)?;
         } else {
-            let counts_id = !event.own_id.is_empty();
+            let counts_id = !event.own_id.is_empty() && !is_canceled;
             let pending =
                 PendingRun { events: vec![event.clone()], counts_id, ..PendingRun::default() };
             self.start_in_turn(function, pending, parsed)?;
@@ -57,26 +59,48 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Counts an event against the limits that drop events. Returns why it is dropped, if it is.
+    fn is_canceled(&mut self, function_id: &str, event: &Event) -> Decided<bool> {
+        let nominal_start = if self.resumed.is_some() { event.time } else { 0 };
+        Ok(self.missed_cancellation(function_id, event, nominal_start)?.is_some())
+    }
+
+    /// Counts an event against the limits that drop events. Returns why it is dropped, if it is. A canceled event only counts against
+    /// other canceled ones, so that its correction runs.
     fn admit(
         &mut self,
         function: &Function,
         event: &Event,
         parsed: &Value,
+        is_canceled: bool,
     ) -> Decided<Option<String>> {
-        if self.has_started_for_id(["function", &function.id], event)? {
+        if self.has_started_for_id(["function", &function.id], event)?
+            || is_canceled && self.has_started_for_id([CANCELED, &function.id], event)?
+        {
             return Ok(Some(SAME_ID.to_owned()));
+        }
+        if is_canceled && function.debounce.is_none() {
+            self.remember_start_for_id([CANCELED, &function.id], event);
         }
         if function.idempotency.is_some()
             && let Some(key) = self.key_if_any(&function.idempotency, parsed)
-            && !self.fits_window([IDEMPOTENCY, &function.id, &key], 1, IDEMPOTENCY_TIME, event)?
+            && !self.fits_window(
+                [IDEMPOTENCY, &function.id, &key],
+                (1, IDEMPOTENCY_TIME),
+                event,
+                is_canceled,
+            )?
         {
             let key = for_key(&key);
             return Ok(Some(format!("idempotency: it has had an event{key} within 24 hours")));
         }
         if let Some(Rate { key, limit, period, .. }) = &function.rate_limit
             && let Some(key) = self.key_if_any(key, parsed)
-            && !self.fits_window([RATE_LIMIT, &function.id, &key], *limit, *period, event)?
+            && !self.fits_window(
+                [RATE_LIMIT, &function.id, &key],
+                (*limit, *period),
+                event,
+                is_canceled,
+            )?
         {
             return Ok(Some(format!("the rate limit is reached{}", for_key(&key))));
         }
@@ -107,11 +131,16 @@ impl Transaction<'_> {
     fn fits_window(
         &mut self,
         name: [&str; 3],
-        limit: u32,
-        period: Duration,
+        (mut limit, period): (u32, Duration),
         event: &Event,
+        is_canceled: bool,
     ) -> Decided<bool> {
-        let row = Table::Windows.row(keys::digest(&name));
+        let mut row = Table::Windows.row(keys::digest(&name));
+        if is_canceled {
+            limit =
+                limit.saturating_sub(self.window_at(&row, event.time)?.map_or(0, |it| it.count));
+            row = Table::Windows.row(keys::digest(&[&[CANCELED], &name[..]].concat()));
+        }
         let [_, function_id, _] = name;
         let window = self.window_at(&row, event.time)?;
         if window.as_ref().map_or(0, |window| window.count) >= limit {
@@ -175,7 +204,16 @@ impl Transaction<'_> {
         let row = Table::Held.row(keys::digest(&["debounce", &function.id, &key]));
         let (held, earlier) =
             (self.get::<Held>(&row), self.get::<Event>(&keys::held_event(&row, 0)));
-        let deadline = match held?.zip(earlier?) {
+        let mut waiting = held?.zip(earlier?);
+        if let Some((_, earlier)) = &waiting
+            && self.is_canceled(&function.id, earlier)?
+            && !self.is_canceled(&function.id, event)?
+        {
+            // It must not take the place of an event that is still wanted.
+            self.release_held(&row)?;
+            waiting = None;
+        }
+        let deadline = match waiting {
             Some((_, earlier)) if event.millis() < earlier.millis() => {
                 let why = format!("debounce: the event {} has a later ts", earlier.id);
                 return self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
@@ -224,17 +262,25 @@ impl Transaction<'_> {
                 i64::from(held.count);
         })?;
         let context = self.context;
-        match (context.catalog.function(&held.function_id), events.first().map(Event::parsed)) {
-            (Some(function), Some(parsed)) => {
-                let pending = PendingRun { events, ..PendingRun::default() };
-                self.start_in_turn(function, pending, &parsed)
-            }
-            _ => {
-                let why = "the app no longer has this function";
-                events.iter().try_for_each(|event| {
-                    self.drop_event(&held.function_id, event, OutcomeKind::Failed, why)
-                })
+        let Some(function) = context.catalog.function(&held.function_id) else {
+            let why = "the app no longer has this function";
+            let drop = |event| self.drop_event(&held.function_id, event, OutcomeKind::Failed, why);
+            return events.iter().try_for_each(drop);
+        };
+        // The canceled events of a batch get a run of their own.
+        let mut parts = [Vec::new(), Vec::new()];
+        for event in events {
+            parts[usize::from(!self.is_canceled(&function.id, &event)?)].push(event);
+        }
+        for events in parts {
+            if let Some(parsed) = events.first().map(Event::parsed) {
+                self.start_in_turn(
+                    function,
+                    PendingRun { events, ..PendingRun::default() },
+                    &parsed,
+                )?;
             }
         }
+        Ok(())
     }
 }

@@ -119,6 +119,12 @@ pub(super) enum Table {
     CronHealth = 34,
     /// By the digest of a function's id and a number from 1: a `RecurringRun`.
     CronRuns = 35,
+    /// While the bus flushes debounces and batches: the key of the last one that it has seen.
+    Flush = 36,
+    /// By the digest of a name: `Unheard`.
+    Unheard = 37,
+    /// By the digest of a name: `Awaited`.
+    Awaited = 38,
 }
 
 impl Table {

@@ -3,12 +3,13 @@
 //!
 //! - [`state`]: takes requests, and says what to read, to write and to answer. [`transaction`]: one piece of work. [`keys`]: the rows.
 //! - [`request`]: what callers and runs ask for. [`agenda`]: what is due, in the order of time.
-//! - [`events`]: accepts events, and removes old ones. [`dispatch`]: passes one on.
+//! - [`events`]: accepts events, and removes old ones. [`dispatch`]: passes one on. [`unheard`]: those without a listener.
 //! - [`flow`]: whether an event starts a run. [`runs`]: starts and ends. [`gates`], [`grace`]: permits for calls. [`waits`]: runs that wait.
 //! - [`windows`]: what counts for a time. [`singletons`]: one run at a time.
-//! - [`pause`]: functions whose events wait. [`pins`]: the events that their runs will need. [`rerun`]: a run that repeats another one.
+//! - [`pause`]: functions whose events wait. [`pins`]: the events that their runs will need.
+//! - [`rerun`]: a run that repeats another one. [`kept_steps`]: its results. [`lineage`]: the state of an event's work.
 //! - [`permits`]: the same gates for workflows and activities.
-//! - [`crons`], [`cancellations`], [`review`]: work that goes on by timers. [`damage`]: rows that cannot be decoded.
+//! - [`crons`], [`cancellations`], [`review`], [`flush`]: work that goes on by timers. [`damage`]: rows that cannot be decoded.
 //! - [`cron_health`]: how the runs of crons have ended. [`cron_list`]: shows that.
 //! - [`read`]: what needs nothing but the store. [`search`]: lists of events.
 
@@ -21,9 +22,12 @@ mod damage;
 mod dispatch;
 mod events;
 mod flow;
+mod flush;
 mod gates;
 mod grace;
+pub mod kept_steps;
 mod keys;
+mod lineage;
 pub mod lookup;
 mod pause;
 mod permits;
@@ -39,9 +43,11 @@ mod state;
 #[cfg(test)]
 mod tests;
 mod transaction;
+mod unheard;
 mod waits;
 mod windows;
 
+pub use self::lineage::Work;
 pub use self::read::is_sent_event;
 pub use self::request::{Request, Response};
 pub use self::rerun::Rerun;

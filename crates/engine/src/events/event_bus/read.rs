@@ -19,7 +19,7 @@ use crate::owned_rows::{FoundRows, RowQuery};
 use crate::values::formats::event_bus::{
     Cancellation, EventId, Gate, Head, QuarantinedRow, Reservation, Run,
 };
-pub use crate::values::formats::event_bus::{Lineage, Pause};
+pub use crate::values::formats::event_bus::{Lineage, Pause, Unheard};
 use crate::values::formats::permits::Holder;
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
@@ -178,14 +178,34 @@ pub fn outcome(
     found.get(&keys::outcomes(event.time).bytes(&keys::digest(&["function", function_id])).done())
 }
 
-/// For each run, its lineage if that has a rerun.
+/// The lineage of each run.
 ///
 /// # Errors
 /// The next query.
-pub fn lineages(runs: &[api::FunctionRun], found: &mut Found<'_>) -> Read<Vec<Option<Lineage>>> {
+pub fn lineages(runs: &[api::FunctionRun], found: &mut Found<'_>) -> Read<Vec<Lineage>> {
     let rows = runs.iter().map(|run| just(&keys::lineage(&run.function_id, &run.event_id)));
     let rows = found.query(RowQuery::of(rows.collect(), 1))?;
-    Ok(rows.iter().map(|rows| found.decode(rows).pop()).collect())
+    let lineage = |(run, rows): (&api::FunctionRun, _)| {
+        found.decode(rows).pop().unwrap_or_else(|| Lineage::of_only(&run.id))
+    };
+    Ok(runs.iter().zip(rows).map(lineage).collect())
+}
+
+/// Whether any work has more than its one run says.
+///
+/// # Errors
+/// The next query.
+pub fn has_lineages(found: &mut Found<'_>) -> Read<bool> {
+    Ok(!found.newest(Table::Lineages.key().range(), 1)?.0.is_empty())
+}
+
+/// The events that nothing has listened to, for this name or for the first 1,000 names.
+///
+/// # Errors
+/// The next query.
+pub fn unheard(name: Option<&str>, found: &mut Found<'_>) -> Read<Vec<Unheard>> {
+    let of_name = name.map(|name| just(&Table::Unheard.row(keys::name_bucket(name))));
+    found.all(RowQuery::of(vec![of_name.unwrap_or(Table::Unheard.key().range())], 1000))
 }
 
 /// The functions that are paused.

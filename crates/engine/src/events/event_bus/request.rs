@@ -4,6 +4,7 @@ use proto::steadfast::api::v1::Cancellation;
 
 use super::keys;
 use super::keys::Table;
+use super::lineage::Work;
 use super::rerun::{Outcome, Rerun};
 use super::transaction::{Decided, Transaction};
 use crate::events::functions::Event;
@@ -56,9 +57,9 @@ pub struct Response {
     /// Of the events; or of the run that was signalled or started, if any.
     pub ids: Vec<String>,
     pub cancellation: Option<Cancellation>,
-    /// The run because of which a rerun was not started.
-    pub later_run: Option<String>,
-    /// The same, if that run repeats an invocation.
+    /// The work, if it needs no replay.
+    pub work: Option<Work>,
+    /// The run because of which a replay was not started: it repeats one of the invocations.
     pub invoked_rerun: Option<String>,
 }
 
@@ -94,11 +95,12 @@ impl Transaction<'_> {
             Request::Signal { name, data } => response.ids.extend(self.signal(name, data)?),
             Request::Registered(ids) => {
                 self.review_gates_of(&ids[part])?;
+                self.plan_flush(&ids[part])?;
                 self.register_crons(&ids[part])?;
             }
             Request::Rerun(asked) => match self.rerun(asked)? {
                 Outcome::Started(id) => response.ids.push(id),
-                Outcome::NotLatest(id) => response.later_run = Some(id),
+                Outcome::Needless(work) => response.work = Some(work),
                 Outcome::Overtaken(id) => response.invoked_rerun = Some(id),
                 Outcome::Refused => {}
             },
@@ -136,12 +138,8 @@ impl Transaction<'_> {
         Ok(Progress::Done(response))
     }
 
-    fn serve_run(
-        &mut self,
-        Requests { run_id, first, requests, nominal_end, cron_run }: &Requests,
-        part: usize,
-        since: i64,
-    ) -> Decided<Option<i64>> {
+    fn serve_run(&mut self, of_run: &Requests, part: usize, since: i64) -> Decided<Option<i64>> {
+        let Requests { run_id, first, requests, nominal_end, cron_run, .. } = of_run;
         let (key, number) = (Table::Runs.row(run_id), first + part as u64);
         if let Some(Kind::Opened(opened)) = &requests[part].kind {
             return self.adopt_run(run_id, opened).map(|()| None);
@@ -158,18 +156,21 @@ impl Transaction<'_> {
                     run_id: run_id.clone(),
                     function_id: run.function_id.clone(),
                     wait,
+                    ..Wait::default()
                 })?;
                 if looked.is_some() {
                     return Ok(looked);
                 }
                 if cancels {
-                    run.is_canceled |= !self.has_wait(run_id, &step_id)?;
+                    let has_matched = !self.has_wait(run_id, &step_id)?;
+                    run.is_canceled |= has_matched;
+                    run.is_withdrawn |= has_matched;
                 } else if run.cancels_itself && self.has_wait(run_id, &step_id)? {
                     let unmet = Superseded { nominal_cancel: 0, unmet_waits: vec![step_id] };
                     self.tell(run_id, news::Kind::Superseded(unmet));
                 }
             }
-            Some(Kind::EndWait(step_id)) => self.end_wait(run_id, &step_id)?,
+            Some(Kind::EndWait(step_id)) => self.end_wait(of_run, &step_id)?,
             Some(Kind::Send(event)) => _ = self.accept(event)?,
             Some(Kind::Acquire(acquire)) => self.acquire(run_id, &run, acquire)?,
             Some(Kind::Release(reservation)) => {
@@ -182,6 +183,7 @@ impl Transaction<'_> {
                 self.tell(&report.to.run_id.clone(), news::Kind::Report(report))
             }
             Some(Kind::Closed(is_gone)) => {
+                self.note_work(&run, of_run)?;
                 self.note_end(run_id, &run, cron_run.as_deref())?;
                 self.release_singleton(run_id, &mut run, *nominal_end)?;
                 if is_gone {

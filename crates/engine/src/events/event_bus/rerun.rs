@@ -5,37 +5,42 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
-use proto::steadfast::api::v1::{FunctionRun, FunctionRunStatus as Status, FunctionStep};
+use proto::steadfast::api::v1::function_step::Kind as StepKind;
+use proto::steadfast::api::v1::{
+    DeferredFunction, FunctionRun, FunctionRunStatus as Status, FunctionStep, WorkState,
+};
 use serde_json::value::RawValue;
 
+use super::kept_steps::{Beginning, check_size, ended, keep, kept_steps};
 use super::keys;
 use super::keys::Table;
+use super::lineage::Work;
 use super::transaction::{Decided, Transaction, later};
-use crate::events::functions::Event;
 use crate::events::functions::event::{Written, short_id};
 use crate::events::functions::json::wrapped;
-use crate::values::formats::event_bus::{EventId, Lineage};
+use crate::events::functions::{Catalog, Event};
+use crate::values::formats::event_bus::{EventId, Lineage, LineageRun, Run};
 use crate::values::formats::functions::{KeptStep, Start};
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
 /// How long the bus recognises the id of a request.
 pub(super) const REQUEST_ID_TIME: Duration = Duration::from_secs(24 * 3600);
-/// A lineage outlasts the retention of its earlier runs by this long. They may have been open at the rerun, or be removed late.
-const LINEAGE_MARGIN: Duration = Duration::from_secs(30 * 24 * 3600);
-/// The limit for the results that a new run keeps, in bytes. One message takes them there.
-const KEPT_MAX: usize = 8 << 20;
 
 #[derive(Clone, Debug)]
 pub struct Rerun {
-    of: String,
+    of: LineageRun,
     function_id: String,
     events: Vec<Event>,
     kept: Vec<KeptStep>,
+    /// The deferred functions that must not start a second time.
+    deferred: Vec<DeferredFunction>,
+    /// When the last of the kept waits has ended.
+    waited_until: i64,
     request_id: String,
     /// From this time on, an event of `cancelOn` has had no effect on the old run. 0 if that run has left no work undone.
     unwatched_since: i64,
-    /// It is a replay: nothing starts if a later run has got the same events, or has its singleton.
+    /// It is a replay: nothing starts unless the work is undone, or if a later run has its singleton.
     pub only_if_latest: bool,
     superseded: Vec<Superseded>,
 }
@@ -56,18 +61,11 @@ impl Superseded {
     }
 }
 
-impl Lineage {
-    /// The run that has taken over the work of this one.
-    pub fn successor_of(&self, run_id: &str) -> Option<&String> {
-        [&self.superseded_by, &self.latest].into_iter().find(|id| !id.is_empty() && *id != run_id)
-    }
-}
-
 pub(super) enum Outcome {
     /// With the id of the new run.
     Started(String),
-    /// With the id of the latest run of the lineage.
-    NotLatest(String),
+    /// It is a replay, and the work needs none.
+    Needless(Work),
     /// With the id of a rerun that has begun in one of the lineages that it would supersede.
     Overtaken(String),
     /// A singleton prevents it, or the function is gone.
@@ -75,13 +73,22 @@ pub(super) enum Outcome {
 }
 
 impl Rerun {
-    /// `from_step` is the id or the name of a step, or empty. A repeat with the same `request_id` starts no second run.
+    /// A repeat with the same `request_id` starts no second run.
     ///
     /// # Errors
     /// The run has no such step, or the results before it are too large.
-    pub fn new(run: FunctionRun, from_step: &str, request_id: String) -> Result<Self, Rejection> {
-        let kept = if from_step.is_empty() { Vec::new() } else { kept_before(&run, from_step)? };
+    pub fn new(
+        run: &FunctionRun,
+        beginning: Beginning<'_>,
+        request_id: String,
+    ) -> Result<Self, Rejection> {
+        let steps = kept_steps(run, beginning)?;
+        let waits = steps.iter().filter(|step| step.kind() == StepKind::WaitForEvent);
+        let waited_until = waits.map(|step| ended(step)).max().unwrap_or_default();
+        let kept = Vec::from_iter(steps.into_iter().map(keep));
         check_size(&kept)?;
+        let has_started =
+            |it: &&DeferredFunction| beginning != Beginning::Start && !it.event_id.is_empty();
         let unwatched_since = match run.status() {
             // An event may have been on its way when the run failed.
             Status::Failed => run.create_time.as_ref(),
@@ -90,10 +97,12 @@ impl Rerun {
         };
         Ok(Self {
             unwatched_since: unwatched_since.map_or(0, |time| Timestamp::from_proto(time).0),
-            events: events_of(&run),
-            of: run.id,
-            function_id: run.function_id,
+            events: events_of(run),
+            of: LineageRun::of(run),
+            function_id: run.function_id.clone(),
             kept,
+            deferred: run.deferred.iter().filter(has_started).cloned().collect(),
+            waited_until,
             request_id,
             only_if_latest: false,
             superseded: Vec::new(),
@@ -102,6 +111,34 @@ impl Rerun {
 
     pub fn keeps(&self, step: &FunctionStep) -> bool {
         self.kept.iter().any(|kept| kept.id == step.id)
+    }
+
+    /// Keeps the results of the functions with `idempotency` that the run has invoked. They would refuse a second invocation.
+    ///
+    /// # Errors
+    /// The results are too large.
+    pub fn keep_idempotent(
+        &mut self,
+        run: &FunctionRun,
+        catalog: &Catalog,
+    ) -> Result<(), Rejection> {
+        for step in run.steps.iter().filter(|step| step.kind() == StepKind::Invoke) {
+            let is_once = catalog.function(&step.target).is_some_and(|it| it.idempotency.is_some());
+            if is_once && step.end_time.is_some() && !step.has_failed && !self.keeps(step) {
+                self.kept.push(keep(step));
+            }
+        }
+        check_size(&self.kept)
+    }
+
+    /// The work, if it needs no replay. The replay of a completed run is meant to do it again.
+    fn needless_for(&self, lineage: &Lineage, of: &LineageRun) -> Option<Work> {
+        let work = lineage.present_work(of);
+        let is_wanted = match of.state() {
+            WorkState::Done => lineage.latest == of.id && lineage.superseded_by.is_empty(),
+            _ => work.state == WorkState::Undone,
+        };
+        (self.only_if_latest && !is_wanted).then_some(work)
     }
 
     /// Notes that the new run, or a descendant, repeats the invocation of this step. `latest` is the last run that has failed at it.
@@ -141,91 +178,31 @@ fn events_of(run: &FunctionRun) -> Vec<Event> {
     events.collect()
 }
 
-/// The steps that had ended when the first one with this id or name began, in the order of their ends.
-fn kept_before(run: &FunctionRun, from: &str) -> Result<Vec<KeptStep>, Rejection> {
-    let time = |time: &Option<proto::Timestamp>| time.as_ref().map(Timestamp::from_proto);
-    let by_id = run.steps.iter().position(|step| step.id == from);
-    let still_fails =
-        || run.attempts.iter().any(|attempt| attempt.step_id == from || attempt.step_name == from);
-    let (earlier, began) =
-        match by_id.or_else(|| run.steps.iter().position(|step| step.name == from)) {
-            Some(index) => (&run.steps[..index], time(&run.steps[index].begin_time)),
-            None if still_fails() => (&run.steps[..], None),
-            None => return Err(no_such_step(run, from)),
-        };
-    let has_ended = |step: &&FunctionStep| {
-        time(&step.end_time).is_some_and(|end| began.is_none_or(|began| end <= began))
-    };
-    let mut kept = Vec::from_iter(earlier.iter().filter(has_ended));
-    kept.sort_by_key(|step| time(&step.end_time));
-    Ok(kept.into_iter().map(keep).collect())
-}
-
-fn keep(step: &FunctionStep) -> KeptStep {
-    KeptStep {
-        id: step.id.clone(),
-        name: step.name.clone(),
-        kind: step.kind,
-        target: step.target.clone(),
-        result: step.result_json.clone().into(),
-        has_failed: step.has_failed,
-        source_id: step.source_id.clone(),
-    }
-}
-
-fn check_size(kept: &[KeptStep]) -> Result<(), Rejection> {
-    if kept.iter().map(|step| step.result.len()).sum::<usize>() > KEPT_MAX {
-        return Err(Rejection::FailedPrecondition(format!(
-            "The results before this step have more than {KEPT_MAX} bytes. Choose an earlier step."
-        )));
-    }
-    Ok(())
-}
-
-fn no_such_step(run: &FunctionRun, from: &str) -> Rejection {
-    const NAMED_MAX: usize = 10;
-    let failing =
-        run.attempts.last().map(|attempt| &attempt.step_name).filter(|name| !name.is_empty());
-    let names = run.steps.iter().map(|step| &step.name).chain(failing).take(NAMED_MAX);
-    let names = Vec::from_iter(names.map(|name| format!("{:?}", text::cut(name, 60))));
-    let known = if names.is_empty() {
-        "It has no steps".to_owned()
-    } else {
-        format!("Its first steps are {}", names.join(", "))
-    };
-    Rejection::InvalidArgument(format!(
-        "from_step: the run has no step {:?}. {known}.",
-        text::cut(from, 60)
-    ))
-}
-
 impl Transaction<'_> {
-    /// Starts a run, unless the request is a repeat, or is only for the latest run of a lineage.
+    /// Starts a run, unless the request is a repeat, or a replay of work that needs none.
     pub(super) fn rerun(&mut self, asked: &Rerun) -> Decided<Outcome> {
         let Rerun { of, function_id, events, request_id, .. } = asked;
         let row = keys::lineage(function_id, events.first().map_or("", |event| &event.id));
-        let lineage = self.get::<Lineage>(&row);
-        let request =
-            (!request_id.is_empty()).then(|| Table::Reruns.row(keys::digest(&[of, request_id])));
+        let (lineage, seen) = (self.get::<Lineage>(&row), self.as_bus_knows(of));
+        let request = (!request_id.is_empty())
+            .then(|| Table::Reruns.row(keys::digest(&[&of.id, request_id])));
         if let Some(row) = &request
             && let Some(run_id) = self.get::<String>(row)?
         {
             return Ok(Outcome::Started(run_id));
         }
-        let new = || Lineage { first: of.clone(), latest: of.clone(), ..Lineage::default() };
-        let lineage = lineage?.unwrap_or_else(new);
-        if let Some(successor) = lineage.successor_of(of).filter(|_| asked.only_if_latest) {
-            return Ok(Outcome::NotLatest(successor.clone()));
+        let (mut lineage, of) = (lineage?.unwrap_or_else(|| Lineage::of_only(&of.id)), seen?);
+        if let Some(work) = asked.needless_for(&lineage, &of) {
+            return Ok(Outcome::Needless(work));
         }
         if let Some(other) = self.overtaken_by(asked)?.filter(|_| asked.only_if_latest) {
             return Ok(Outcome::Overtaken(other));
         }
         let Some(run_id) = self.start_rerun(asked)? else { return Ok(Outcome::Refused) };
-        let (Lineage { first, latest: previous, .. }, time) = (lineage, self.time());
-        self.save_lineage(
-            row,
-            &Lineage { first, latest: run_id.clone(), previous, time, ..Lineage::default() },
-        );
+        let time = self.time();
+        self.change_open_run(&of.id, |run| run.has_lineage = true)?;
+        lineage.add(&of, &run_id, time);
+        self.save_lineage(row, &Lineage { superseded_by: String::new(), ..lineage });
         // One read gets all rows that are missing.
         for done in Vec::from_iter(asked.superseded.iter().map(|it| self.supersede(it, &run_id))) {
             done?;
@@ -235,6 +212,17 @@ impl Transaction<'_> {
             self.put(row, &run_id);
         }
         Ok(Outcome::Started(run_id))
+    }
+
+    /// The run may have ended since the caller has read it, or may have failed while its withdrawal was on its way.
+    fn as_bus_knows(&mut self, seen: &LineageRun) -> Decided<LineageRun> {
+        let open = self.get::<Run>(&Table::Runs.row(&seen.id))?.filter(|run| !run.is_closed);
+        let state = match (seen.state(), open) {
+            (WorkState::Open, None) => WorkState::Unspecified,
+            (WorkState::Undone, Some(run)) if run.is_withdrawn => WorkState::Withdrawn,
+            (state, _) => state,
+        };
+        Ok(LineageRun { state: state.into(), ..seen.clone() })
     }
 
     /// The failed invocation no longer counts for idempotency or a rate limit, which would drop the new one.
@@ -263,21 +251,6 @@ impl Transaction<'_> {
         Ok(None)
     }
 
-    fn save_lineage(&mut self, row: Bytes, lineage: &Lineage) {
-        self.set_timer(later(self.expires(lineage.time), LINEAGE_MARGIN), &row);
-        self.put(row, lineage);
-    }
-
-    /// The timer of a lineage has fired. There may have been another rerun since, or the retention may have grown.
-    pub(super) fn lineage_is_due(&mut self, row: Bytes) -> Decided {
-        let Some(Lineage { time, .. }) = self.get(&row)? else { return Ok(()) };
-        match later(self.expires(time), LINEAGE_MARGIN) {
-            due if due > self.time() => self.set_timer(due, &row),
-            _ => self.remove(row),
-        }
-        Ok(())
-    }
-
     /// Starts a run, whatever would drop or hold back its events, except a singleton. Returns its id.
     fn start_rerun(&mut self, asked: &Rerun) -> Decided<Option<String>> {
         let Rerun { of, function_id, events, kept, .. } = asked;
@@ -300,7 +273,8 @@ impl Transaction<'_> {
             since @ 1.. if asked.only_if_latest => since.max(accepted.unwrap_or_default()),
             _ => 0,
         };
-        // The run is new: its waits do not get the events between the first run and this one.
+        // The approval for which it waits may have come for the old run, or since.
+        let waits_since = accepted.unwrap_or(cancels_since).max(asked.waited_until);
         self.head.last_time = self.time() + 1;
         let events = events
             .iter()
@@ -308,8 +282,10 @@ impl Transaction<'_> {
             .collect();
         let start = Start {
             events,
-            rerun_of: of.clone(),
+            rerun_of: of.id.clone(),
             kept: kept.clone(),
+            kept_deferred: asked.deferred.clone(),
+            waits_since: if cancels_since > 0 { waits_since } else { 0 },
             cancels_since,
             ..Start::default()
         };

@@ -90,7 +90,15 @@ impl Transaction<'_> {
             return Ok(None);
         }
         let Start {
-            mut events, rerun_of, kept, nominal_start, nominal_cancel, cancels_since, ..
+            mut events,
+            rerun_of,
+            kept,
+            kept_deferred,
+            nominal_start,
+            nominal_cancel,
+            cancels_since,
+            waits_since,
+            ..
         } = given;
         let detail = if events.len() > 1 {
             format!("in a batch of {} events", events.len())
@@ -109,7 +117,10 @@ impl Transaction<'_> {
         if lateness > 0 {
             self.pin_for_run(&run_id, time);
         }
-        let canceled = self.missed_cancellation(&function.id, nominal_start, parsed)?;
+        let canceled = match events.first() {
+            Some(first) => self.missed_cancellation(&function.id, first, nominal_start)?,
+            None => None,
+        };
         let gates = self.evaluate(|work| gates(function, parsed, work));
         let grace = self.grace(function, &gates)?;
         let start_timeout = start_timeout(function, &gates, lateness, grace);
@@ -137,11 +148,14 @@ impl Transaction<'_> {
             cancels_since,
             rerun_of,
             kept,
+            kept_deferred,
+            waits_since,
             nominal_start,
             nominal_cancel,
         };
         let run = Run {
             is_rerun: start.is_manual(),
+            has_lineage: !start.rerun_of.is_empty(),
             cron_run: self.note_start(&start)?,
             function_id: function.id.clone(),
             start_message: self.post(entry(&run_id, Message::StartFunctionRun(Box::new(start)))),

@@ -134,7 +134,11 @@ impl Transaction<'_> {
         reason: String,
     ) -> Decided {
         let Some(run_id) = self.get::<String>(row)? else { return Ok(()) };
-        self.tell(&run_id, news::Kind::Cancel(Cancel { reason, ..Cancel::default() }));
+        self.change_open_run(&run_id, |run| run.is_withdrawn = true)?;
+        self.tell(
+            &run_id,
+            news::Kind::Cancel(Cancel { reason, withdraws: true, ..Cancel::default() }),
+        );
         self.note_run(event, &function.id, &run_id, OutcomeKind::Canceled);
         Ok(())
     }

@@ -7,17 +7,19 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use proto::steadfast::api::v1::WorkState;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
 
 use super::keys;
 use super::keys::{Digest, Table};
+use super::lineage::LINEAGE_MARGIN;
 use super::transaction::{Decided, PAGE, Transaction, decode, later};
 use crate::events::functions::json::{quoted, wrapped};
 use crate::events::functions::{Event, Expression, Known, Variables, Work, json};
 use crate::owned_rows::key::{after, signed_at};
 use crate::values::formats::event_bus::{Path, Paths, Wait as StoredWait};
-use crate::values::formats::functions::{Cancel, Resume, Wait, news};
+use crate::values::formats::functions::{Cancel, Requests, Resume, Wait, news};
 
 /// An event is filed by at most this many paths. Waits with further ones are in the bucket of the name.
 const PATHS_MAX: usize = 8;
@@ -75,7 +77,9 @@ impl Transaction<'_> {
         }
         let (wait, condition) = (&stored.wait, Condition::of(&stored.wait));
         self.rows.uses += CONDITION_USES;
-        let (bucket, filed_since) = self.bucket_of(wait, &condition)?;
+        // One read gets the rows of both.
+        let (noted, found) = (self.note_awaited(wait), self.bucket_of(wait, &condition));
+        let (bucket, filed_since) = noted.and(found)?;
         let last = until(wait).min(self.head.last_time);
         // Earlier events are only filed by their name.
         let (searched, to) = if wait.since < filed_since {
@@ -97,8 +101,7 @@ impl Transaction<'_> {
                 && !(wait.gap_from..wait.gap_to).contains(&event.time)
                 && self.evaluate(|work| condition.accepts(|| event.parsed(), work))
             {
-                self.satisfy(&stored, event);
-                return Ok(None);
+                return self.satisfy(&stored, event).map(|()| None);
             }
             if self.rows.uses >= uses_max {
                 return Ok(Some(event.time));
@@ -179,7 +182,7 @@ impl Transaction<'_> {
     ) -> Decided<Option<Bytes>> {
         let all = Table::Waits.key().bytes(bucket).range();
         let found = self.rows.scan(all.start.max(after(served))..all.end, PAGE)?;
-        let (mut last, uses_max) = (None, self.rows.uses + WAIT_USES_MAX);
+        let (mut last, mut done, uses_max) = (None, Ok(()), self.rows.uses + WAIT_USES_MAX);
         for (key, row) in found {
             if self.rows.uses >= uses_max {
                 break;
@@ -190,17 +193,25 @@ impl Transaction<'_> {
                 && self.evaluate(|work| Condition::of(&stored.wait).accepts(parsed, work))
             {
                 self.remove_wait(key.clone(), &stored);
-                self.satisfy(&stored, event);
+                // It goes on after a wait that has missed rows, so that one read also gets those of the next ones.
+                done = done.and(self.satisfy(&stored, event));
             }
             last = Some(key);
         }
-        Ok(last)
+        done.map(|()| last)
     }
 
-    fn satisfy(&mut self, StoredWait { run_id, function_id, wait }: &StoredWait, event: &Event) {
+    fn satisfy(&mut self, stored: &StoredWait, event: &Event) -> Decided {
+        let StoredWait { run_id, function_id, wait, lineage } = stored;
+        if !lineage.is_empty() {
+            self.note_run(event, function_id, run_id, OutcomeKind::Canceled);
+            return self.end_in_lineage(lineage.clone(), run_id, WorkState::Withdrawn);
+        }
         let (news, kind) = if wait.cancels {
+            self.change_open_run(run_id, |run| run.is_withdrawn = true)?;
             let reason = format!("the event {} {} has matched its cancelOn", event.name, event.id);
-            (news::Kind::Cancel(Cancel { reason, ..Cancel::default() }), OutcomeKind::Canceled)
+            let cancel = Cancel { reason, withdraws: true, ..Cancel::default() };
+            (news::Kind::Cancel(cancel), OutcomeKind::Canceled)
         } else {
             let resume = Resume {
                 step_id: wait.step_id.clone(),
@@ -213,6 +224,7 @@ impl Transaction<'_> {
         };
         self.tell(run_id, news);
         self.note_run(event, function_id, run_id, kind);
+        Ok(())
     }
 
     fn resume_with(&mut self, stored: &StoredWait, result: Bytes, has_failed: bool, time: i64) {
@@ -249,12 +261,19 @@ impl Transaction<'_> {
         Ok(waits.into_iter().map(|stored| stored.wait.step_id).collect())
     }
 
-    /// The run no longer wants a wait.
-    pub(super) fn end_wait(&mut self, run_id: &str, step_id: &str) -> Decided {
-        if let Some(key) = self.get::<Bytes>(&own_key(run_id, step_id))?
-            && let Some(stored) = self.get(&key)?
-        {
-            self.remove_wait(key, &stored);
+    /// The run no longer wants a wait. If it leaves its work undone, its `cancelOn` stays: the event that withdraws the work may
+    /// have expired when somebody replays the run.
+    pub(super) fn end_wait(&mut self, of_run: &Requests, step_id: &str) -> Decided {
+        let Some(key) = self.get::<Bytes>(&own_key(&of_run.run_id, step_id))? else {
+            return Ok(());
+        };
+        let Some(mut stored) = self.get::<StoredWait>(&key)? else { return Ok(()) };
+        self.remove_wait(key.clone(), &stored);
+        if stored.wait.cancels && of_run.work_state() == WorkState::Undone {
+            let last_replay = later(self.expires(self.time()), LINEAGE_MARGIN);
+            stored.wait.until = until(&stored.wait).min(last_replay);
+            stored.lineage = keys::lineage(&stored.function_id, &of_run.event_id);
+            self.store_wait(key, &stored);
         }
         Ok(())
     }

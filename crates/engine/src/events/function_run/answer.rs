@@ -43,6 +43,8 @@ pub enum Outcome {
     Failed(Failure),
     /// The call has certainly not reached the app, for this reason.
     Unreachable(String),
+    /// A proxy has answered with 502, 503 or 504. The app may be down.
+    GatewayError(Failure),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -63,6 +65,10 @@ impl Failure {
     /// One that the server has found, and that a retry may get over.
     pub fn of_server(message: &str) -> Self {
         Self { error: json::error("ServerError", message).into(), ..Self::default() }
+    }
+
+    pub fn text(&self) -> String {
+        json::error_text(&self.error)
     }
 
     #[must_use]

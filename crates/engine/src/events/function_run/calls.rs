@@ -31,6 +31,8 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 const GRANT_TIME_MIN: Duration = Duration::from_secs(2);
 /// A call that has lasted this long has reached its app, because an attempt to connect ends sooner.
 const REACHED_AFTER: Duration = Duration::from_secs(7);
+/// The shortest and the longest pause after a gateway error. In between, it is a quarter of the outage so far.
+const GATEWAY_PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
 fn stale() -> Rejection {
     Rejection::FailedPrecondition(
@@ -257,16 +259,22 @@ pub(super) fn answered(
     if !step.state.is_open() {
         return Ok(());
     }
-    if let Outcome::Unreachable(why) = outcome {
-        // The app has not got the call, so this was no attempt. The server paces its tries.
+    let is_excused = match &outcome {
+        Outcome::Unreachable(_) => true,
+        Outcome::GatewayError(_) => is_in_gateway_grace(step, &call),
+        _ => false,
+    };
+    if is_excused {
         if step.state.stored.started == running.began.0 {
             // Its claim has recorded a start that did not happen.
             step.change(ChangeKind::Started(0));
         }
-        waits_for_app(step, &call.step_id, &why);
-        return Ok(());
+    } else {
+        record_start(step, &running);
     }
-    record_start(step, &running);
+    if !matches!(outcome, Outcome::GatewayError(_)) {
+        call.gateway_errors_since = 0;
+    }
     if let (None, Some(version)) = (step.state.stored.version, version) {
         step.change(ChangeKind::Version(version));
     }
@@ -284,9 +292,38 @@ pub(super) fn answered(
                 after_operations(step, call, &running, done);
             }
         }
-        Outcome::Unreachable(_) => {}
+        // The app has not got the call, so this was no attempt. The server paces its tries.
+        Outcome::Unreachable(why) => waits_for_app(step, &call.step_id, &why),
+        Outcome::GatewayError(failure) if is_excused => try_again(step, call, &failure),
+        Outcome::GatewayError(failure) => fail(step, call, running.began, failure),
     }
     Ok(())
+}
+
+/// Whether a gateway error uses up no attempt. A step that outlasts the proxy's timeout gets one each time, so the grace has an end.
+fn is_in_gateway_grace(step: &Step<'_>, call: &Call) -> bool {
+    let since = Some(Timestamp(call.gateway_errors_since)).filter(|since| since.0 > 0);
+    step.time().since(since.unwrap_or(step.time())) < step.env.limits.function_gateway_grace
+}
+
+/// The call has a pause of its own, because the other functions of the app may work.
+fn try_again(step: &mut Step<'_>, call: Call, failure: &Failure) {
+    let now = step.time();
+    let or_now = |since: i64| if since > 0 { since } else { now.0 };
+    let since = or_now(call.gateway_errors_since);
+    let pause = (now.since(Timestamp(since)) / 4).clamp(GATEWAY_PAUSE.0, GATEWAY_PAUSE.1);
+    let asked = failure.retry_after.map(|asked| asked.from(now).min(now.after(GATEWAY_PAUSE.1)));
+    release(step, &call);
+    step.change(ChangeKind::Call(Call {
+        due: now.after(pause).max(asked.unwrap_or(now)).0,
+        failure: cut(&error_text(&failure.error), ERROR_CHARS_MAX),
+        unreachable_since: or_now(call.unreachable_since),
+        gateway_errors_since: since,
+        reservation: 0,
+        is_granted: false,
+        grant_expires: 0,
+        ..call
+    }));
 }
 
 /// Takes a checkpoint of a durable endpoint that still runs in the request of its client. At an operation that needs the server, the app
@@ -390,6 +427,7 @@ fn fail(step: &mut Step<'_>, call: Call, began: Timestamp, failure: Failure) {
         due,
         failure: cut(&error_text(&failure.error), ERROR_CHARS_MAX),
         failed_step: failure.step,
+        gateway_errors_since: call.gateway_errors_since,
         ..Call::default()
     }));
 }

@@ -23,16 +23,28 @@ pub(super) fn cancel_id(index: usize) -> String {
     format!("\0cancel {index}")
 }
 
+fn canceled(reason: &str) -> Closed {
+    let output =
+        json::error("FunctionCancelled", &format!("The run was canceled: {reason}")).into();
+    Closed { status: Status::Canceled.into(), output, ..Closed::default() }
+}
+
+/// Leaves the work undone.
 pub(super) fn cancel(step: &mut Step<'_>, reason: &str) {
-    close(
-        step,
-        Status::Canceled,
-        json::error("FunctionCancelled", &format!("The run was canceled: {reason}")).into(),
-    );
+    end(step, canceled(reason));
+}
+
+/// The application's own rules no longer want the work.
+pub(super) fn withdraw(step: &mut Step<'_>, reason: &str) {
+    end(step, Closed { is_withdrawn: true, ..canceled(reason) });
 }
 
 /// Closes the run, unless it is closed. `output` is the result or the error.
 pub(super) fn close(step: &mut Step<'_>, status: Status, output: Bytes) {
+    end(step, Closed { status: status.into(), output, ..Closed::default() });
+}
+
+fn end(step: &mut Step<'_>, closed: Closed) {
     if !step.state.is_open() {
         return;
     }
@@ -44,11 +56,8 @@ pub(super) fn close(step: &mut Step<'_>, status: Status, output: Bytes) {
         .map(|step| step.id.clone())
         .chain((0..step.state.start().cancel_on.len()).map(cancel_id));
     Vec::from_iter(waits).into_iter().for_each(|id| step.change(Request::EndWait(id)));
-    step.change(ChangeKind::Closed(Closed {
-        status: status.into(),
-        output: output.clone(),
-        time: step.time().0,
-    }));
+    let (status, output) = (closed.status(), closed.output.clone());
+    step.change(ChangeKind::Closed(Closed { time: step.time().0, ..closed }));
     if status != Status::Canceled {
         step.effect(Effect::Observe(Observation::FunctionRunEnded {
             function_id: step.state.start().function_id.as_str().into(),
@@ -86,7 +95,13 @@ fn answer_parents(step: &mut Step<'_>, status: Status, output: &[u8]) {
 pub(super) fn if_timed_out(step: &mut Step<'_>) {
     if step.state.is_open() && step.state.timeout().is_some_and(|at| at <= step.time()) {
         let what = if step.state.stored.started == 0 { "start" } else { "finish" };
-        cancel(step, &format!("it has reached its timeout to {what}"));
+        end(
+            step,
+            Closed {
+                has_timed_out: true,
+                ..canceled(&format!("it has reached its timeout to {what}"))
+            },
+        );
     }
 }
 

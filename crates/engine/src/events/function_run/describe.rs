@@ -82,6 +82,8 @@ impl State {
             event_id: listed.event_id,
             error: listed.error,
             is_stuck: listed.is_stuck,
+            is_withdrawn: listed.is_withdrawn,
+            has_timed_out: listed.has_timed_out,
             blocked_time: self.blocked_since().and_then(time),
             attempts: without_step.map(describe_attempt).collect(),
             rerun_of: self.start().rerun_of.clone(),

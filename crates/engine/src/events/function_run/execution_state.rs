@@ -106,12 +106,15 @@ impl ExecutionState for State {
             .ok()
             .filter(|count| *count > 0)?;
         let requests = self.stored.outbox.get(..count)?.to_vec();
+        let closed_event = self.start().events.first().filter(|_| !self.is_open());
         let requests = Requests {
             run_id: self.id.to_string(),
             first: self.stored.answered + 1,
             requests,
             nominal_end: self.nominal_end(),
             cron_run: self.ended_cron_run().map(Box::new),
+            work_state: self.work_state().into(),
+            event_id: closed_event.map(|event| event.id.clone()).unwrap_or_default(),
         };
         Some(AddressedMessage {
             seq,

@@ -105,14 +105,16 @@ fn hear(step: &mut Step<'_>, news: News) {
         Some(news::Kind::Grant(reservation)) => calls::granted(step, reservation),
         Some(news::Kind::Superseded(news)) => lateness::supersede(step, news),
         Some(news::Kind::Report(report)) => listed::hear(step, report),
-        Some(news::Kind::Cancel(Cancel { reason, condition })) => {
+        Some(news::Kind::Cancel(Cancel { reason, condition, withdraws })) => {
             let event = || step.state.start().events.first().map(Event::parsed).unwrap_or_default();
             let applies = Expression::optional(&condition, Variables::Event).is_ok_and(|test| {
                 let mut work = Work::at(step.time());
                 test.is_none_or(|test| test.matches(&event(), &mut work) == Ok(true))
             });
-            if applies {
-                close::cancel(step, &reason);
+            match (applies, withdraws) {
+                (true, true) => close::withdraw(step, &reason),
+                (true, false) => close::cancel(step, &reason),
+                (false, _) => {}
             }
         }
         None => {}
@@ -135,7 +137,7 @@ fn advance(step: &mut Step<'_>) {
         steps::end_due(step);
     }
     if step.state.superseded_at().is_some_and(|at| at <= step.time()) {
-        close::cancel(step, "a later event has taken its place as a singleton");
+        close::withdraw(step, "a later event has taken its place as a singleton");
     }
     calls::advance(step);
 }

@@ -55,6 +55,10 @@ impl State {
 
     /// A wait that begins now looks back to this time. No event reaches a run twice.
     pub(super) fn nominal_waits_since(&self) -> i64 {
+        if let since @ 1.. = self.start().waits_since {
+            let own = self.stored.steps.values().filter(|step| !step.is_kept);
+            return own.filter_map(awaited_event).fold(since, i64::max).min(self.waits_since());
+        }
         let awaited = self.stored.steps.values().filter_map(awaited_event);
         let triggers = self.start().events.iter().map(|event| event.time);
         let nominal = awaited.chain(triggers).fold(self.waits_since() - self.lateness(), i64::max);

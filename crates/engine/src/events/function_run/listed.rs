@@ -3,7 +3,9 @@
 
 use prost::Message as _;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
-use proto::steadfast::api::v1::{FunctionRunStatus, Reason, RecurringRun, RunOutcome};
+use proto::steadfast::api::v1::{
+    FunctionRun, FunctionRunStatus, Reason, RecurringRun, RunOutcome, WorkState,
+};
 use text::cut;
 
 use super::state::{ChangeKind, State, Step};
@@ -33,6 +35,21 @@ pub fn problem_name(reason: Reason) -> String {
 /// What stands for the errors that differ only in ids and addresses. It is the value of the attribute [`PROBLEM_ERROR`].
 pub fn form_of(error: &str) -> String {
     cut(&text::fingerprint(error), sdk_failures::failure::GROUP_CHARS_MAX)
+}
+
+/// Whether a run has failed or timed out. A person who cancels a run knows of its undone work.
+pub fn is_failure(run: &FunctionRun) -> bool {
+    run.status() == FunctionRunStatus::Failed || run.has_timed_out
+}
+
+/// The state in which one run leaves the work of its event.
+pub fn work_state(status: FunctionRunStatus, is_withdrawn: bool) -> WorkState {
+    match status {
+        FunctionRunStatus::Unspecified | FunctionRunStatus::Running => WorkState::Open,
+        FunctionRunStatus::Completed => WorkState::Done,
+        _ if is_withdrawn => WorkState::Withdrawn,
+        FunctionRunStatus::Failed | FunctionRunStatus::Canceled => WorkState::Undone,
+    }
 }
 
 impl Listed {
@@ -140,7 +157,15 @@ impl State {
             events_size: events.iter().map(|event| event.json.len() as u64).sum(),
             error: self.error(),
             is_stuck: self.is_stuck(),
+            is_withdrawn: self.stored.closed.as_ref().is_some_and(|closed| closed.is_withdrawn),
+            has_timed_out: self.stored.closed.as_ref().is_some_and(|closed| closed.has_timed_out),
         }
+    }
+
+    /// As this run alone leaves the work of its event.
+    pub(crate) fn work_state(&self) -> WorkState {
+        let closed = self.stored.closed.as_ref();
+        closed.map_or(WorkState::Open, |it| work_state(it.status(), it.is_withdrawn))
     }
 
     /// What the bus keeps of a closed run that a cron has started.
@@ -166,11 +191,9 @@ impl State {
 
     /// The search attributes by which the overview and the alerts find its problem.
     pub(super) fn problem(&self) -> Vec<(String, Value)> {
-        let has_failed = self
-            .stored
-            .closed
-            .as_ref()
-            .is_some_and(|closed| closed.status() == FunctionRunStatus::Failed);
+        let has_failed = self.stored.closed.as_ref().is_some_and(|closed| {
+            closed.status() == FunctionRunStatus::Failed || closed.has_timed_out
+        });
         let reason = if has_failed {
             Some(Reason::Failed)
         } else {

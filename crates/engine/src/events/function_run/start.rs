@@ -14,7 +14,9 @@ use super::steps::{ConditionError, OwnEvent};
 use crate::Env;
 use crate::events::functions::id_bits;
 use crate::machine::{OpenedRun, StartOutcome, StartedRun};
-use crate::values::formats::function_run::{Call, Created, FunctionStep, StepEnded, Stored};
+use crate::values::formats::function_run::{
+    Call, Created, Deferred, FunctionStep, StepEnded, Stored,
+};
 use crate::values::formats::functions::{CancelOn, KeptStep, Opened, Start, Wait, request};
 use crate::values::ids::Now;
 use crate::values::rejection::Rejection;
@@ -38,6 +40,7 @@ pub(crate) fn start(
     let mut step = Step::begin(&mut state, now, env);
     let (time, cancel_on) = (step.time().0, start.cancel_on.clone());
     let (due, kept) = (start.not_before().max(time), std::mem::take(&mut start.kept));
+    let deferred = std::mem::take(&mut start.kept_deferred);
     let namespace_id = Bytes::copy_from_slice(env.namespace.id.as_bytes());
     step.change(ChangeKind::Created(Box::new(Created {
         namespace_id,
@@ -48,6 +51,12 @@ pub(crate) fn start(
     match wait_for_cancellations(&mut step, cancel_on) {
         Ok(()) => {
             kept.into_iter().for_each(|kept| keep(&mut step, kept));
+            for shown in deferred {
+                step.change(ChangeKind::Deferred(Box::new(Deferred {
+                    shown,
+                    event: String::new(),
+                })));
+            }
             let first = Call { step_id: DISCOVERY.to_owned(), due, ..Call::default() };
             step.change(ChangeKind::Call(first));
         }

@@ -168,6 +168,7 @@ pub(super) fn carry_out(
             failure: String::new(),
             failed_step: String::new(),
             unreachable_since: 0,
+            gateway_errors_since: 0,
             ..call.clone()
         };
         done.ended.push(id);

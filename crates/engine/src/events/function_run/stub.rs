@@ -9,7 +9,7 @@ use crate::values::formats::function_run::{Closed, Created, Stored};
 impl State {
     pub(crate) fn stub(&self) -> Self {
         let whole = &self.stored;
-        let bare = |it: &Closed| Closed { status: it.status, time: it.time, ..Closed::default() };
+        let bare = |it: &Closed| Closed { output: Default::default(), ..it.clone() };
         let namespace_id = whole.created.namespace_id.clone();
         let stored = Stored {
             created: Created { namespace_id, ..Created::default() },

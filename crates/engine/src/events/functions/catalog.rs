@@ -127,6 +127,21 @@ impl Catalog {
         failing.into_iter().map(str::to_owned).chain(unchecked.into_iter().map(noted)).collect()
     }
 
+    /// Whether a trigger, a `cancelOn` or a rule has this name, whatever its condition.
+    pub fn listens_to(&self, name: &str) -> bool {
+        self.by_event.contains_key(name)
+            || self.triggered_by(name).next().is_some()
+            || self.rules_for(name).next().is_some()
+            || self.functions().flat_map(|it| &it.cancel_on).any(|on| on.event == name)
+    }
+
+    /// The names that triggers, `cancelOn` and rules have.
+    pub(crate) fn event_names(&self) -> impl Iterator<Item = &str> {
+        let cancels = self.functions().flat_map(|it| &it.cancel_on).map(|on| &on.event);
+        let of_rules = self.rules.values().map(|rule| &rule.given.event);
+        self.by_event.keys().chain(cancels).chain(of_rules).map(String::as_str)
+    }
+
     /// The rules for this name, by their own names. Their conditions are not checked.
     pub(crate) fn rules_for(&self, name: &str) -> impl Iterator<Item = &Arc<Rule>> {
         self.rules.values().filter(move |rule| is_covered(name, &rule.given.event))

@@ -95,14 +95,24 @@ pub(super) fn unchecked(queue: &JobQueue) -> Option<Trouble> {
     Some(Trouble::of(finding.todo(advice), count))
 }
 
-fn retry_all(queue: &JobQueue, finding: Finding, count: u64, form: &str) -> Finding {
-    let retry = Action {
-        name: form.to_owned(),
-        ..action_on(ActionKind::RetryFailedJobs, queue.name(), "")
-    };
+/// `form` is that of one group. No filter selects several, so these get no action.
+fn retry_all(
+    queue: &JobQueue,
+    finding: Finding,
+    count: u64,
+    form: Option<&str>,
+    has_older: bool,
+) -> Finding {
     let then =
         verb(count, " Then retry the job, or remove it.", " Then retry the jobs, or remove them.");
-    finding.can(say("Fix the cause.").strong().text(then), retry)
+    let advice = say("Fix the cause.").strong().text(then);
+    let Some(form) = form else { return finding.todo(advice) };
+    let retry = Action {
+        name: form.to_owned(),
+        value: if has_older { "24h" } else { "" }.to_owned(),
+        ..action_on(ActionKind::RetryFailedJobs, queue.name(), "")
+    };
+    finding.can(advice, retry)
 }
 
 /// The failed jobs that the queue keeps.
@@ -110,30 +120,37 @@ pub(super) fn failed(queue: &JobQueue) -> Vec<Trouble> {
     let (groups, has_more) = (&queue.errors.failed, queue.errors.has_more_failed);
     let kept = queue.described.counts.unwrap_or_default().failed;
     let has_older = !has_more && groups.iter().map(|group| group.count).sum::<u64>() < kept;
-    let finding = |count, form: &str, what: Words| {
-        let sentence =
-            subject(count, has_more).link(Target::FailedJobs(key(queue.name(), form))).strong();
+    let finding = |count, form: Option<&str>, what: Words| {
+        let sentence = subject(count, has_more)
+            .link(Target::FailedJobs(key(queue.name(), form.unwrap_or_default())))
+            .strong();
         let sentence = sentence.text(" of ").words(job_queue_link(queue.name()));
         let sentence = sentence.text(verb(count, " has failed", " have failed"));
         let sentence = sentence
             .text(if has_older { " in the last 24 hours" } else { "" })
             .words(what)
             .text(".");
-        retry_all(queue, Finding::new(Condition::Failed, Reason::JobsFailed, sentence), count, form)
+        retry_all(
+            queue,
+            Finding::new(Condition::Failed, Reason::JobsFailed, sentence),
+            count,
+            form,
+            has_older || has_more,
+        )
     };
     let cut = has_more.then(|| {
         say(&format!("Of the {} that have failed, only the latest were looked at.", jobs(kept)))
     });
     let one = |group: &ErrorGroup| {
-        let finding =
-            finding(group.count, &group.form, with_error(group)).know(Level::Info, cut.clone());
+        let finding = finding(group.count, Some(&group.form), with_error(group))
+            .know(Level::Info, cut.clone());
         of_final_form(queue, finding.know(Level::Info, times(group)), group).of_job(&group.job_id)
     };
     let groups = Vec::from_iter(groups.iter().filter(|group| is_reported(queue, group)));
     let (shown, rest) = groups.split_at(groups.len().min(FORMS_MAX));
-    let others = rest.first().map(|first| {
+    let others = (!rest.is_empty()).then(|| {
         let count = rest.iter().map(|group| group.count).sum();
-        Trouble::of(finding(count, "", say(" with other errors")), count).of_job(&first.job_id)
+        Trouble::of(finding(count, None, say(" with other errors")), count)
     });
     shown.iter().copied().map(one).chain(others).collect()
 }

@@ -28,6 +28,8 @@ use crate::values::time::Timestamp;
 pub const NEGLECTED_AFTER: Duration = Duration::from_secs(60);
 /// Within this time, a worker that is there asks for a job.
 const SETTLED_AFTER: Duration = Duration::from_secs(5);
+/// Within this time, a worker that has lost its connection has a new one.
+const RECONNECT_TIME: Duration = Duration::from_secs(2);
 /// Jobs that have failed for good need attention for this long, unless somebody retries or removes them.
 pub const FAILURES_COUNT_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 

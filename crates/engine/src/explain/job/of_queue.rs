@@ -4,8 +4,8 @@ use proto::steadfast::api::v1::{Condition, Explanation, Level, Problem, Reason};
 use proto::steadfast::jobs::v1::Queue;
 
 use super::{
-    FAILURES_COUNT_FOR, JobQueue, SETTLED_AFTER, Trouble, failures, flows, jobs, jobs_wait_since,
-    key, limits, verb, workers,
+    FAILURES_COUNT_FOR, JobQueue, RECONNECT_TIME, SETTLED_AFTER, Trouble, failures, flows, jobs,
+    jobs_wait_since, key, limits, verb, workers,
 };
 use crate::explain::context::{ExplainContext, ready_count};
 use crate::explain::words::{Target, Words, job_queue_link, say};
@@ -28,7 +28,8 @@ pub struct Suspicion {
 }
 
 /// Also returns when time alone may change that.
-pub fn suspicion(queue: &Queue, now: Timestamp) -> (Suspicion, Option<Timestamp>) {
+pub fn suspicion(queue: &Queue, context: &ExplainContext) -> (Suspicion, Option<Timestamp>) {
+    let now = context.now;
     let time = |millis: Option<i64>| millis.map(Timestamp::from_millis);
     let settled =
         jobs_wait_since(queue).filter(|_| !queue.paused).map(|since| since.after(SETTLED_AFTER));
@@ -37,6 +38,9 @@ pub fn suspicion(queue: &Queue, now: Timestamp) -> (Suspicion, Option<Timestamp>
         time(queue.removed_failure_at).map(|at| at.after(REMOVED_FAILURES_FOR)),
     ];
     let (stall_at, scheduler_at) = (time(queue.stall_at), time(queue.scheduler_at));
+    let gone_at = time(queue.disconnected_at).map(|at| at.after(RECONNECT_TIME));
+    let oldest = time(queue.oldest_at).filter(|_| !queue.paused);
+    let overdue_at = oldest.zip(context.backlog_age_max).map(|(since, max)| since.after(max));
     let has_come = |at: Option<Timestamp>| at.is_some_and(|at| at <= now);
     let has_limit = queue.paused
         || queue.limited_ms > 0
@@ -45,12 +49,15 @@ pub fn suspicion(queue: &Queue, now: Timestamp) -> (Suspicion, Option<Timestamp>
     let suspicion = Suspicion {
         failures: queue.retrying.is_some()
             || failures_end.into_iter().flatten().any(|end| now < end),
-        workers: has_come(settled) || has_come(stall_at),
+        workers: [settled, stall_at, gone_at, overdue_at].into_iter().any(has_come),
         schedulers: has_come(scheduler_at),
         limits: has_limit && ready_count(queue) > 0,
         flows: queue.counts.is_some_and(|counts| counts.waiting_children > 0),
     };
-    let times = [settled, stall_at, scheduler_at].into_iter().chain(failures_end).flatten();
+    let times = [settled, stall_at, gone_at, overdue_at, scheduler_at]
+        .into_iter()
+        .chain(failures_end)
+        .flatten();
     (suspicion, times.filter(|at| now < *at).min())
 }
 
@@ -68,8 +75,9 @@ fn troubles(queue: &JobQueue, context: &ExplainContext) -> Vec<Trouble> {
         .then(|| Trouble::of(workers::in_turn(queue, free, context), 0));
     // Groups that hold back only some of the jobs are not why the others wait.
     let (all_groups, some_groups) = if free == 0 { (groups, None) } else { (None, groups) };
+    let backlog = workers::backlog(queue, context).filter(|_| stop.is_none());
     let mut all = Vec::from_iter(stop);
-    all.extend(workers::lost_locks(queue, context));
+    all.extend(workers::lost_locks(queue, context).into_iter().chain(backlog));
     all.extend(flows::of_queue(queue));
     all.extend(failures::retrying(queue));
     all.extend(failures::stopped_schedulers(queue));

@@ -1,10 +1,13 @@
 //! Workers that are missing, gone, silent or busy.
 
-use proto::steadfast::api::v1::{Condition, Level, Reason};
+use proto::steadfast::api::v1::{ActionKind, Condition, Level, Reason};
 use proto::steadfast::jobs::v1::Job;
 use text::counted;
 
-use super::{JobQueue, NEGLECTED_AFTER, SETTLED_AFTER, Trouble, Workers, job_link, jobs, verb};
+use super::{
+    JobQueue, NEGLECTED_AFTER, RECONNECT_TIME, SETTLED_AFTER, Trouble, Workers, action_on,
+    job_link, jobs, verb,
+};
 use crate::explain::Finding;
 use crate::explain::context::{ExplainContext, ready_count};
 use crate::explain::recurring::CRONTAB_QUEUE_PREFIX;
@@ -51,6 +54,38 @@ fn lost_since(job: &Job, context: &ExplainContext) -> Option<Timestamp> {
     (until < context.now && !may_return).then_some(until)
 }
 
+/// Since when the connection of an active job's worker is closed. A worker that lives is back within moments.
+fn closed_since(job: &Job, context: &ExplainContext) -> Option<Timestamp> {
+    let since = Timestamp::from_millis(job.disconnected_at?);
+    (context.now.since(since) >= RECONNECT_TIME).then_some(since)
+}
+
+fn disconnected(
+    job: &Job,
+    lock: Words,
+    queue: &JobQueue,
+    context: &ExplainContext,
+) -> Option<Finding> {
+    let since = closed_since(job, context)?;
+    let sentence = worker_of(job)
+        .text(" still has ")
+        .words(lock)
+        .text(", but its connection has been closed since ");
+    let ends =
+        say("If it does not come back, another worker gets the job after the lock has ended at ");
+    let todo = match has_none(queue) {
+        true => start_a_worker(queue).text(" None is connected."),
+        false => say("Look at that worker.").strong().text(" It has probably died."),
+    };
+    let finding = Finding::new(
+        Condition::Stuck,
+        Reason::JobWorkerGone,
+        sentence.time(since).text(".").strong(),
+    );
+    let ends = ends.time(Timestamp::from_millis(job.locked_until())).text(".");
+    Some(finding.know(Level::Warning, ends).todo(todo).since(since))
+}
+
 /// "The worker `exports-2`"
 pub(super) fn worker_of(job: &Job) -> Words {
     job.worker.as_ref().map_or_else(|| say("A worker"), |name| say("The worker ").code(name))
@@ -63,7 +98,9 @@ pub(super) fn gone(
     queue: &JobQueue,
     context: &ExplainContext,
 ) -> Option<Finding> {
-    let since = lost_since(job, context)?;
+    let Some(since) = lost_since(job, context) else {
+        return disconnected(job, lock, queue, context);
+    };
     let sentence =
         worker_of(job).text(" has not extended ").words(lock).text(" since ").time(since);
     let sentence = sentence.text(", and may have died or be blocked.").strong();
@@ -79,14 +116,19 @@ pub(super) fn gone(
     Some(Finding::new(Condition::Stuck, Reason::JobWorkerGone, sentence).todo(todo).since(since))
 }
 
-/// The active jobs whose locks have ended.
+/// The active jobs whose locks have ended, or whose workers are not connected.
 pub(super) fn lost_locks(queue: &JobQueue, context: &ExplainContext) -> Option<Trouble> {
-    let lost = Vec::from_iter(queue.active.iter().filter(|job| lost_since(job, context).is_some()));
+    let lost = Vec::from_iter(
+        queue
+            .active
+            .iter()
+            .filter(|job| lost_since(job, context).or(closed_since(job, context)).is_some()),
+    );
     let job = lost.iter().min_by_key(|job| job.locked_until)?;
     let lock = say("its lock of the job ").words(job_link(queue.name(), job)).text(" in ");
     let finding = gone(job, lock.words(job_queue_link(queue.name())), queue, context)?;
     let count = lost.len() as u64;
-    let all = (count > 1).then(|| say(&format!("The locks of {} have ended.", jobs(count))));
+    let all = (count > 1).then(|| say(&format!("{} have lost their workers.", jobs(count))));
     Some(Trouble::of(finding.know(Level::Warning, all), count).of_job(&job.id))
 }
 
@@ -112,6 +154,45 @@ pub(super) fn silent(queue: &JobQueue, context: &ExplainContext) -> Option<Troub
         .todo(say("Resume or restart the workers.").strong())
         .since(since);
     Some(Trouble::of(finding, ready_count(&queue.described).max(1)))
+}
+
+/// The oldest job has waited too long, although the queue has workers.
+pub(super) fn backlog(queue: &JobQueue, context: &ExplainContext) -> Option<Trouble> {
+    let since = Timestamp::from_millis(queue.described.oldest_at?);
+    let age_max = context
+        .backlog_age_max
+        .filter(|max| context.now.since(since) >= *max && !has_none(queue))?;
+    let sentence = say("The oldest job of ").words(job_queue_link(queue.name()));
+    let sentence = sentence.text(" has waited for more than ").span(age_max).text(".").strong();
+    let finding = Finding::new(Condition::Stuck, Reason::Backlog, sentence).since(since);
+    let count = ready_count(&queue.described).max(1);
+    let waiting =
+        say(&format!("{} {}, the oldest since ", jobs(count), verb(count, "waits", "wait")))
+            .time(since)
+            .text(".");
+    let longest = queue.active.iter().min_by_key(|job| job.started_at);
+    let Some(job) = longest
+        .filter(|job| context.now.since(Timestamp::from_millis(job.started_at())) >= age_max)
+    else {
+        let advice =
+            say("Add workers").strong().text(", or raise their concurrency or the queue's limits.");
+        return Some(Trouble::of(finding.know(Level::Warning, waiting).todo(advice), count));
+    };
+    let hung = waiting
+        .text(" The job ")
+        .words(job_link(queue.name(), job))
+        .text(" has kept a worker busy since ");
+    let restart = say("Restart the workers")
+        .strong()
+        .text(" if their jobs hang. If the jobs take this long, add workers.");
+    let limit = say("Give the queue a timeout")
+        .strong()
+        .text(", after which an attempt fails. Its handler is not interrupted.");
+    let finding = finding
+        .know(Level::Warning, hung.time(Timestamp::from_millis(job.started_at())).text("."))
+        .todo(restart)
+        .can(limit, action_on(ActionKind::SetJobTimeout, queue.name(), ""));
+    Some(Trouble::of(finding, count))
 }
 
 /// Nothing but the workers keeps this many jobs waiting. 0 stands for a delayed job that is due.

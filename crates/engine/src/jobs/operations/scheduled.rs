@@ -38,11 +38,11 @@ impl Transaction<'_> {
         self.set_timer(job)
     }
 
-    /// A job has ended or was removed, and its rows say so. Does nothing unless it is of a schedule.
+    /// A job has ended or was removed, and its rows say so. Ends its timer, and tells its schedule.
     pub(in crate::jobs) fn close_scheduled(&mut self, job: &OpenJob) -> Decided<()> {
+        self.remove_timer(job)?;
         let Some(schedule) = job.schedule_id() else { return Ok(()) };
         self.remove(self.keys(job.queue).open_jobs(schedule).number(job.number).done());
-        self.remove_timer(job)?;
         let Some(max) = kept_max(job).filter(|_| job.finished_at.is_some()) else { return Ok(()) };
         let oldest = self.change_kept(job, |kept| {
             kept.push(job.number);

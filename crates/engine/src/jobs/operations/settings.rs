@@ -30,6 +30,7 @@ impl Transaction<'_> {
                 "rateLimit" => settings.rate_limit = None,
                 "groupLimits" => settings.group_limits = None,
                 "eventsMax" => settings.events_max = None,
+                "timeoutMs" => settings.timeout_ms = None,
                 label => drop(settings.labels.remove(label)),
             }
         }
@@ -38,6 +39,7 @@ impl Transaction<'_> {
         settings.rate_limit = set.rate_limit.or(settings.rate_limit);
         settings.group_limits = set.group_limits.or(settings.group_limits);
         settings.events_max = set.events_max.or(settings.events_max);
+        settings.timeout_ms = set.timeout_ms.or(settings.timeout_ms).filter(|ms| *ms > 0);
         settings.labels.extend(set.labels);
         match settings.encoded_len() {
             size if size > SETTINGS_BYTES => Err(Refusal::TooLarge {
@@ -46,6 +48,7 @@ impl Transaction<'_> {
                 max: SETTINGS_BYTES,
             }
             .into()),
+            _ if set.timeout_ms.is_some() => self.time_active_jobs(queue),
             _ => Ok(()),
         }
     }

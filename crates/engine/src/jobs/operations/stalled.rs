@@ -16,6 +16,9 @@ const STALLED_TOO_OFTEN: &str = "job stalled more than allowable limit";
 impl Transaction<'_> {
     /// Returns the ids of the jobs whose locks are lost.
     pub(super) fn extend(&mut self, extend: &Extend) -> Decided<Vec<String>> {
+        if let Some(is_connected) = extend.connected {
+            self.note_connection(is_connected)?;
+        }
         let lost = self.each(&extend.locks, |this, wanted| {
             Ok((!this.extend_lock(wanted, extend)?).then(|| wanted.id.clone()))
         })?;
@@ -35,9 +38,40 @@ impl Transaction<'_> {
         let only_renames = lock_ms == 0 && wanted.new_token.is_some();
         let lock_ms = if lock_ms == 0 { lock.lock_ms } else { lock_ms };
         let end = if only_renames { lock.end } else { later(now, lock_ms) };
-        entry.lock = Some(Lock { token: token.clone(), end, lock_ms, is_untouched, ..lock });
+        let disconnected_at = lock.disconnected_at.filter(|_| only_renames);
+        entry.lock = Some(Lock {
+            token: token.clone(),
+            end,
+            lock_ms,
+            is_untouched,
+            disconnected_at,
+            ..lock
+        });
         self.put_active(queue, &entry);
         Ok(true)
+    }
+
+    /// The connection of this session has closed, or its worker is back. The locks stay, because a handler may still run.
+    fn note_connection(&mut self, is_connected: bool) -> Decided<()> {
+        let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(()) };
+        if self.batch.session.is_empty() || is_connected && self[queue].disconnected_at.is_none() {
+            return Ok(());
+        }
+        let (now, mut earliest) = (self.time.now, None);
+        for mut entry in self.active(queue)? {
+            let Some(lock) = &mut entry.lock else { continue };
+            let is_changed = lock.session == self.batch.session
+                && lock.disconnected_at.is_some() == is_connected;
+            if is_changed {
+                lock.disconnected_at = (!is_connected).then_some(now);
+            }
+            lock.disconnected_at.into_iter().for_each(|at| at_latest(&mut earliest, at));
+            if is_changed {
+                self.put_active(queue, &entry);
+            }
+        }
+        self[queue].disconnected_at = earliest;
+        Ok(())
     }
 
     /// A worker closes while its `take` is open.

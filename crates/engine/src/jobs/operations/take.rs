@@ -277,6 +277,7 @@ impl Transaction<'_> {
             session: self.batch.session.clone(),
             operation: self.operation.number,
             is_untouched: false,
+            disconnected_at: None,
         };
         self.put_in_active(&mut job, lock)?;
         self[queue].waiting_since = self[queue].waiting_since.map(|_| now);

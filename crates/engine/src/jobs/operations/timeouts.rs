@@ -1,4 +1,4 @@
-//! The timeouts of a job that a schedule has added. Its timer is a row that expires, so it fires although no worker calls.
+//! The timeouts of a job, from its schedule or its queue. Its timer is a row that expires, so it fires although no worker calls.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
 
 use crate::jobs::job::OpenJob;
 use crate::jobs::keys;
-use crate::jobs::transaction::{Decided, Transaction, later};
+use crate::jobs::transaction::{Decided, Queue, Transaction, later};
 use crate::values::formats::queue_set::JobTimer;
 use crate::values::time::Timestamp;
 
@@ -23,14 +23,17 @@ enum Timeout {
 impl Transaction<'_> {
     /// The timeout that comes first: its end, its kind and its milliseconds.
     fn next_timeout(&self, job: &OpenJob) -> Option<(i64, Timeout, u64)> {
-        let action = job.stored.action.as_ref()?;
+        let action = job.stored.action.as_ref();
+        let of_action = action.map(|it| it.run_timeout_ms).filter(|ms| *ms > 0);
+        let run_ms = of_action.or(self[job.queue].settings.timeout_ms).unwrap_or(0);
         let started_at = job.lock.as_ref().map(|lock| lock.started_at);
         let of = |timeout: Timeout, from: Option<i64>, ms: u64| {
             from.filter(|_| ms > 0).map(|from| (later(from, ms), timeout, ms))
         };
         let added_at = job.stored.retried_at.or(Some(job.added_at));
-        let execution = of(Timeout::Execution, added_at, action.execution_timeout_ms);
-        let run = of(Timeout::Run, started_at, action.run_timeout_ms);
+        let execution =
+            of(Timeout::Execution, added_at, action.map_or(0, |it| it.execution_timeout_ms));
+        let run = of(Timeout::Run, started_at, run_ms);
         let (end, timeout, ms) = execution.into_iter().chain(run).min()?;
         // The worker may have finished in time while the server was away.
         let put_off = started_at.map(|began| {
@@ -51,7 +54,9 @@ impl Transaction<'_> {
 
     pub(super) fn remove_timer(&mut self, job: &OpenJob) -> Decided<()> {
         let action = job.stored.action.as_ref();
-        if action.is_none_or(|it| it.run_timeout_ms == 0 && it.execution_timeout_ms == 0) {
+        if action.is_none_or(|it| it.run_timeout_ms == 0 && it.execution_timeout_ms == 0)
+            && self[job.queue].settings.timeout_ms.is_none()
+        {
             return Ok(());
         }
         let key = self.keys(job.queue).timer(job.number);
@@ -59,6 +64,16 @@ impl Transaction<'_> {
             self.cancel_expiry(&key, timer.expires_at());
             self.remove(key);
         }
+        Ok(())
+    }
+
+    /// The queue has a new timeout, which also holds for the attempts that have begun.
+    pub(super) fn time_active_jobs(&mut self, queue: Queue) -> Decided<()> {
+        let active = self.active(queue)?;
+        self.each(active, |this, entry| {
+            let job = this.load_entry(queue, &entry)?;
+            this.set_timer(&job)
+        })?;
         Ok(())
     }
 

@@ -10,7 +10,7 @@ use super::{LIMIT, Paging, Read, Reader, cursor_at, text};
 use crate::jobs::keys::{self, Keys};
 use crate::jobs::transaction::{decode, until};
 use crate::owned_rows::RowQuery;
-use crate::values::formats::queue_set::{QueueHead, StoredGroup};
+use crate::values::formats::queue_set::{LineEntry, QueueHead, StoredGroup};
 
 /// The lines whose first keys a description needs: the delayed jobs, the turns of the groups, and the times of the schedulers.
 fn lines_of(head: &QueueHead) -> [Option<Range<Bytes>>; 3] {
@@ -30,15 +30,45 @@ impl Reader<'_> {
             (head.counts.failed > 0).then(|| Keys(head.number).line(JobState::Failed).range())
         });
         let failed = self.ends(failed.collect(), true)?;
-        let described = heads.into_iter().zip(firsts.chunks(3)).zip(failed);
-        let described = described.map(|(((name, head), firsts), failed_at)| api::Queue {
+        let oldest = self.oldest(&heads)?;
+        let described = heads.into_iter().zip(firsts.chunks(3)).zip(failed.into_iter().zip(oldest));
+        let described = described.map(|(((name, head), firsts), (failed_at, oldest))| api::Queue {
             name,
+            oldest_at: waits_since(&head, oldest.into_iter().chain(firsts[0]).min(), self.now),
             due_at: firsts[0],
             scheduler_at: firsts[2],
             failed_at,
             ..of_head(head, firsts[1].is_some(), self.now)
         });
         Ok(described.collect())
+    }
+
+    /// For each queue: when the oldest job at an end of its lines began to wait. A job with `lifo` or a high priority is at the front
+    /// although it is new, and then the old ones are at the back.
+    fn oldest(&mut self, heads: &[(String, QueueHead)]) -> Read<Vec<Option<i64>>> {
+        let lines = heads.iter().enumerate().flat_map(|(index, (_, head))| {
+            let (keys, counts) = (Keys(head.number), head.counts);
+            let lines = [
+                (counts.waiting > head.grouped, keys.ungrouped()),
+                (counts.prioritized > 0, keys.line(JobState::Prioritized)),
+            ];
+            lines
+                .into_iter()
+                .filter(|(has_jobs, _)| *has_jobs)
+                .map(move |(_, line)| (index, line.range()))
+        });
+        let (owners, ranges): (Vec<usize>, Vec<_>) = lines.unzip();
+        let mut oldest = vec![None; heads.len()];
+        for reverse in [false, true].into_iter().filter(|_| !ranges.is_empty()) {
+            let ends = self.query(RowQuery { reverse, ..RowQuery::of(ranges.clone(), 1) })?;
+            for (index, (_, entry)) in
+                owners.iter().zip(ends).filter_map(|(index, rows)| Some((*index, rows.first()?)))
+            {
+                let ready_at = decode::<LineEntry>(entry.clone())?.ready_at;
+                oldest[index] = oldest[index].into_iter().chain(ready_at).min();
+            }
+        }
+        Ok(oldest)
     }
 
     /// For each line that is there and not empty: the time or the position with which its first key begins, or its last one.
@@ -87,6 +117,13 @@ impl Reader<'_> {
     }
 }
 
+/// Since when a job has been waiting for a worker, at least. The time of a pause does not count, and groups have their own limits.
+fn waits_since(head: &QueueHead, oldest: Option<i64>, now: i64) -> Option<i64> {
+    let untaken = head.waiting_since.filter(|_| head.ready() > head.grouped);
+    let since = oldest.into_iter().chain(untaken).min().filter(|since| *since <= now)?;
+    Some(since.max(head.resumed_at.unwrap_or(since)))
+}
+
 /// `has_turn` says whether one of its groups has a turn.
 fn of_head(head: QueueHead, has_turn: bool, now: i64) -> api::Queue {
     let window_ms = until(head.window.end, now);
@@ -110,6 +147,7 @@ fn of_head(head: QueueHead, has_turn: bool, now: i64) -> api::Queue {
         grouped: has_groups.then_some(head.grouped),
         are_groups_held: has_groups.then(|| !has_turn && head.next_group.is_none_or(|at| now < at)),
         stall_at: head.next_stall.filter(|_| head.counts.active > 0),
+        disconnected_at: head.disconnected_at,
         settings: Some(head.settings),
         ..api::Queue::default()
     }

@@ -59,6 +59,7 @@ impl<'s> Wanted<'s> {
     /// Whether an entry in the range of [`Self::line`] does not say if its job matches.
     fn needs_rows(&self) -> bool {
         !(self.text.is_empty() && self.error.is_empty() && self.name.is_empty())
+            || self.search.is_exact_error
             || self.has_times() && !self.is_of_finished()
     }
 
@@ -83,9 +84,15 @@ impl<'s> Wanted<'s> {
             && self.search.before.is_none_or(|before| time <= before)
             && (self.name.is_empty() || job.name.to_lowercase() == self.name)
             && self.id_part.is_in(&job.id)
-            && (self.error.is_empty()
-                || self.error.matches_error(error)
-                || !error.is_empty() && form_of(error) == self.search.error)
+            && self.has_error(error)
+    }
+
+    fn has_error(&self, error: &str) -> bool {
+        let has_form = || form_of(error) == self.search.error;
+        if self.search.is_exact_error {
+            return has_form();
+        }
+        self.error.is_empty() || self.error.matches_error(error) || !error.is_empty() && has_form()
     }
 
     /// Whether the text may be in the job only since the snapshot that the caller has named.

@@ -16,6 +16,11 @@ impl Step<'_> {
         self.observe_attempt(end, true);
     }
 
+    pub(super) fn observe_worker(&mut self, worker: &str, has_type: bool) {
+        let (activity, worker) = (names(self.state), worker.into());
+        self.effect(Effect::Observe(Observation::WorkerHasType { activity, worker, has_type }));
+    }
+
     fn observe_attempt(&mut self, end: AttemptEnd, closes: bool) {
         let (state, now) = (&*self.state, self.time());
         let started = state.status().has_attempt().then_some(Timestamp(state.core.started_time));

@@ -1,4 +1,4 @@
-//! Bulk actions: batch operations on jobs or function runs (docs/guides/bulk-actions.md). These are the rules for a request.
+//! Bulk actions: batch operations on jobs, function runs or failed workflows (docs/guides/bulk-actions.md). These are the rules for a request.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -43,10 +43,21 @@ pub fn normalized(given: Option<BulkAction>, limits: &Limits) -> Result<BulkActi
     check_size(&action, limits)?;
     match action.verb() {
         Verb::Unspecified => Err(Rejection::invalid(
-            "the action needs a verb: retry, promote, remove, cancel or replay",
+            "the action needs a verb: retry, promote, remove, cancel, replay or continue",
         )),
+        Verb::Continue => for_workflows(&action),
+        _ if !action.workflow_query.is_empty() => {
+            Err(Rejection::invalid("only a continuation takes a query"))
+        }
         verb if action.force && verb != Verb::Replay => {
-            Err(Rejection::invalid("only a replay can be forced"))
+            Err(Rejection::invalid("only a replay or a continuation can be forced"))
+        }
+        verb if action.from_failed_step
+            && (verb != Verb::Replay || !action.from_step.is_empty()) =>
+        {
+            Err(Rejection::invalid(
+                "only a replay without another step can begin at the failed step",
+            ))
         }
         Verb::Retry | Verb::Promote | Verb::Remove => for_jobs(&mut action),
         Verb::Cancel | Verb::Replay => for_runs(&mut action),
@@ -63,7 +74,7 @@ fn check_size(action: &BulkAction, limits: &Limits) -> Result<(), Rejection> {
             "an action takes at most {ids_max} ids; use a filter for more"
         )));
     }
-    let WorkFilter { after, before, name, error, text, id } =
+    let WorkFilter { after, before, name, error, text, id, .. } =
         &action.filter.clone().unwrap_or_default();
     let names = [&action.job_queue, &action.function_id, &action.from_step];
     let mut texts =
@@ -111,6 +122,25 @@ fn for_jobs(action: &mut BulkAction) -> Result<(), Rejection> {
         ))),
         None => Ok(()),
     }
+}
+
+fn for_workflows(action: &BulkAction) -> Result<(), Rejection> {
+    let WorkFilter { after, before, .. } = action.filter.clone().unwrap_or_default();
+    let allowed = BulkAction {
+        verb: action.verb,
+        from_step: action.from_step.clone(),
+        filter: action.filter.as_ref().map(|_| WorkFilter {
+            after,
+            before,
+            ..WorkFilter::default()
+        }),
+        ids: action.ids.clone(),
+        force: action.force,
+        workflow_query: action.workflow_query.clone(),
+        ..BulkAction::default()
+    };
+    let text = "continue is for workflows, and selects them only by a query, ids and times";
+    if *action == allowed { Ok(()) } else { Err(Rejection::invalid(text)) }
 }
 
 fn for_runs(action: &mut BulkAction) -> Result<(), Rejection> {
@@ -163,6 +193,7 @@ fn either(words: impl Iterator<Item = String>) -> String {
 pub fn selected_states(action: &BulkAction) -> String {
     match is_about_jobs(action) {
         true => either(action.job_states().map(JobState::word)),
+        false if action.verb() == Verb::Continue => "failed, timed-out or terminated".to_owned(),
         false if action.only_stuck => "stuck".to_owned(),
         false => status_word(action.run_status()),
     }
@@ -172,6 +203,7 @@ pub fn selected_states(action: &BulkAction) -> String {
 pub(super) fn in_words(action: &BulkAction) -> String {
     let targets = match (is_about_jobs(action), &*action.function_id) {
         (true, _) => format!("jobs of the queue {:?}", action.job_queue),
+        _ if action.verb() == Verb::Continue => "workflows".to_owned(),
         (false, "") => "runs of all functions".to_owned(),
         (false, id) => format!("runs of the function {id:?}"),
     };
@@ -179,6 +211,7 @@ pub(super) fn in_words(action: &BulkAction) -> String {
         format!("{} the {} {targets}", verb_word(action.verb()), selected_states(action));
     let filter = action.filter.clone().unwrap_or_default();
     let parts = [
+        ("that match", &action.workflow_query),
         ("from the step", &action.from_step),
         ("with the name", &filter.name),
         ("with the error", &filter.error),

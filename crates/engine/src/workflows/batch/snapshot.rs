@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::tz::TimeZone;
 use prost::Message as _;
+use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{BulkAction, BulkTarget};
 use ring::digest::{SHA256, digest};
 
@@ -18,6 +19,7 @@ use crate::values::time::Timestamp;
 /// A snapshot knows this many targets by their ids.
 const KNOWN_MAX: usize = 100;
 const SAMPLE_MAX: usize = 10;
+const LEFT_OUT_MAX: usize = 3;
 /// The page token has the sample, and must fit into an address.
 const SAMPLE_BYTES: usize = 2500;
 
@@ -76,6 +78,12 @@ impl Snapshot {
         rfc3339(self.time.min(self.before.unwrap_or(i64::MAX)))
     }
 
+    /// Whether a run that has ended at this time is within the times of the action.
+    pub fn covers(&self, time: Timestamp) -> bool {
+        (self.after.unwrap_or(i64::MIN)..=self.time.min(self.before.unwrap_or(i64::MAX)))
+            .contains(&time.0)
+    }
+
     /// Whether it knows each target by its id.
     pub fn knows_all(&self) -> bool {
         self.total.is_some_and(|total| total <= self.first.len() as i64)
@@ -89,6 +97,14 @@ impl Snapshot {
 }
 
 impl Preview {
+    /// Counts a run that only `force` takes.
+    pub fn leave_out(&mut self, run: BulkTarget) {
+        self.left_out = self.left_out.saturating_add(1);
+        if self.left_out_sample.len() < LEFT_OUT_MAX {
+            self.left_out_sample.push(BulkTarget { error: text::cut(&run.error, 300), ..run });
+        }
+    }
+
     /// Counts a target. `is_newest_first` says whether the targets come in the order of their times.
     pub fn add(&mut self, target: BulkTarget, is_newest_first: bool) {
         self.count = self.count.saturating_add(1);
@@ -139,6 +155,9 @@ fn hash_of_id(id: &str) -> u32 {
 
 /// The step of a replay selects nothing, so people may choose it after the preview.
 fn hash_of_action(action: &BulkAction) -> u64 {
-    let selection = BulkAction { from_step: String::new(), ..action.clone() };
+    let mut selection = action.clone();
+    if action.verb() == Verb::Replay {
+        selection.from_step.clear();
+    }
     u64::from_be_bytes(hash(&selection.encode_to_vec()))
 }

@@ -62,7 +62,7 @@ use crate::machine::JournalError;
 use crate::values::ids::Now;
 use crate::values::rejection::Rejection;
 pub(crate) use cause::{Cause, helps_to_wait, task_problem};
-pub use client::reset::{ResetInput, ResetOutcome, reset};
+pub use client::reset::{HAS_LATER_RUN, ResetInput, ResetOutcome, reset};
 pub(crate) use client::reset::{called_endpoints, missing_inputs, taken_over, takes_signals};
 pub use client::start::{StartInput, StartOutcome, StartReply, start};
 pub use cron::listing::CronListing;

@@ -53,6 +53,12 @@ impl Step<'_> {
         self.observe_attempt(id, end, true);
     }
 
+    pub(super) fn observe_worker(&mut self, id: EventId, worker: &str, has_type: bool) {
+        let Some(activity) = self.state.activities.get(&id) else { return };
+        let (activity, worker) = (activity_names(self.state, activity), worker.into());
+        self.observe(Observation::WorkerHasType { activity, worker, has_type });
+    }
+
     fn observe_attempt(&mut self, id: EventId, end: AttemptEnd, closes: bool) {
         let Some(activity) = self.state.activities.get(&id) else { return };
         let now = self.time();

@@ -207,6 +207,9 @@ impl Caller {
         };
         match (&answer.outcome, &callee) {
             (Outcome::Unreachable(why), Some(callee)) => self.functions.outages.begin(callee, why),
+            (Outcome::GatewayError(failure), Some(callee)) => {
+                self.functions.outages.begin(callee, &failure.text());
+            }
             (_, Some(callee)) => self.functions.outages.end(callee),
             (_, None) => {}
         }

@@ -146,9 +146,12 @@ impl Arrived {
                 .read();
             }
         };
-        Failure::of_server(&format!("{mistake} ({})", self.summary()))
-            .retry_after(self.header("retry-after"))
-            .into()
+        let failure = Failure::of_server(&format!("{mistake} ({})", self.summary()))
+            .retry_after(self.header("retry-after"));
+        match self.status {
+            502..=504 if !is_of_sdk => Outcome::GatewayError(failure).into(),
+            _ => failure.into(),
+        }
     }
 }
 

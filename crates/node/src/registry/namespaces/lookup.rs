@@ -15,6 +15,9 @@ pub trait NamespaceById: Send + Sync {
     /// A known namespace never becomes unknown.
     fn namespace_by_id(&self, id: Uuid) -> NamespaceLookup;
 
+    /// Whether its failed runs stay for [`FAILURE_RETENTION`](super::FAILURE_RETENTION).
+    fn keeps_failures(&self, id: Uuid) -> bool;
+
     /// All that are [known](NamespaceLookup::Known), except those whose runs all stay because their archival has just ended.
     fn expiring(&self) -> Vec<Arc<Namespace>>;
 

@@ -2,6 +2,7 @@
 
 mod archival;
 mod emptied;
+mod kept_failures;
 mod lookup;
 mod shortening;
 
@@ -25,6 +26,7 @@ use uuid::Uuid;
 
 pub use self::archival::{Archival, Archived};
 use self::emptied::Emptied;
+pub use self::kept_failures::FAILURE_RETENTION;
 pub use self::lookup::{NamespaceById, NamespaceLookup};
 pub use self::shortening::{Retained, Shortening, follow_archival};
 use crate::registry;
@@ -270,6 +272,10 @@ impl NamespaceById for Namespaces {
         }
     }
 
+    fn keeps_failures(&self, id: Uuid) -> bool {
+        self.by_id(id).is_some_and(|entry| entry.record.keeps_failures())
+    }
+
     fn expiring(&self) -> Vec<Arc<Namespace>> {
         let expires = |entry: &Arc<Entry>| {
             Retained::Runs.waiting(&entry.record).is_none_or(|it| !it.ends_archival())
@@ -341,6 +347,7 @@ fn needed(
                 continue;
             }
         };
+        record.note_default_retention();
         for (attribute, number) in search_attributes {
             record.search_attributes.entry(attribute.clone()).or_insert(*number);
         }

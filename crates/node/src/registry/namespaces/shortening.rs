@@ -13,7 +13,7 @@ use super::archival::{Archival, Archived};
 /// In the system's namespace: the retention of the audit log that is in force.
 const AUDIT_RETENTION: &str = "\0archival/grace/audit-retention";
 /// The last retention of runs that has had its grace period.
-const APPLIED: &str = "\0archival/grace/applied";
+pub(super) const APPLIED: &str = "\0archival/grace/applied";
 
 /// During a grace period, the stored retention is longer by this. So the old value is a change for an older program, too.
 const MARK: Duration = Duration::from_secs(1);
@@ -114,6 +114,15 @@ impl Retained {
         }
     }
 
+    /// As [`Self::ask`], if some of what is stored has been kept for longer than the retention.
+    pub(super) fn shorten(self, record: &mut Record, from: Duration, to: Duration, now: Timestamp) {
+        let (to, before) = (in_whole_seconds(to), self.beginning(record, now));
+        self.store(
+            record,
+            Shortening { from: before.from.max(from).max(to), to, is_found: false, ..before },
+        );
+    }
+
     /// Lets a grace period begin again.
     pub fn renew(self, record: &mut Record, now: Timestamp) {
         self.store(record, self.beginning(record, now));
@@ -125,11 +134,12 @@ impl Retained {
         self.store(record, Shortening { from: waiting.to, was_archived: [false; 2], ..waiting });
         if self == Self::Runs {
             record.data.insert(APPLIED.to_owned(), record.retention_s.to_string());
+            record.leave_default_retention();
         }
     }
 
     /// Ends the grace period with the settings from before it.
-    pub fn undo(self, record: &mut Record) {
+    pub(super) fn undo(self, record: &mut Record) {
         let Some(waiting) = self.waiting(record) else { return };
         self.store(record, Shortening { to: waiting.from, was_archived: [false; 2], ..waiting });
         for (of, was_enabled) in Archived::BOTH.into_iter().zip(waiting.was_archived) {

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use engine::Namespace;
 use engine::values::time::Timestamp;
 use store::expiry::is_expiry;
 
 use super::cell::Cell;
+use crate::registry::namespaces::{FAILURE_RETENTION, NamespaceById};
 
 /// The shard writes a later wake time of an open run only if the run sleeps at least this long. Otherwise the write would cost more
 /// than the load that it saves.
@@ -16,6 +18,16 @@ impl Cell {
     pub(crate) fn listed_close_time(&self) -> Option<Timestamp> {
         let closed = self.state.close_time()?;
         Some(self.state.workflow().and_then(|state| state.close_time()).unwrap_or(closed))
+    }
+
+    /// How long the run stays after its end.
+    pub(crate) fn retention(
+        &self,
+        namespace: &Namespace,
+        namespaces: &dyn NamespaceById,
+    ) -> Duration {
+        let is_kept = self.state.has_failed() && namespaces.keeps_failures(namespace.id);
+        if is_kept { FAILURE_RETENTION } else { namespace.retention }
     }
 
     /// When its shard must delete a closed run, because [`expiry`](crate::shard::expiry) would come too late: at once if it is marked for

@@ -154,6 +154,7 @@ pub(crate) fn carry_out_effects(
             Effect::Observe(observation) => {
                 outside.metrics.observe(key.namespace, &observation);
                 outside.statistics.observe(key.namespace, &observation);
+                outside.matching.observe(key.namespace, observation);
             }
         }
     }

@@ -17,11 +17,12 @@ use store::packs::PackState;
 use store::{ExecutionKey, Store, StoreError};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until};
+use uuid::Uuid;
 
 use super::KINDS;
 use super::news::Expiry;
 use super::scans::Scans;
-use crate::registry::namespaces::NamespaceById;
+use crate::registry::namespaces::{FAILURE_RETENTION, NamespaceById};
 use crate::shard::hash_slot::{shard_of, slot_of};
 use crate::shard::inbox::Inboxes;
 use crate::shard::inbox::call::{Call, InboxEntry, Target};
@@ -179,6 +180,9 @@ impl Task {
             limit: PAGE,
         };
         let mut page = self.store.expired(query).await?;
+        if self.namespaces.keeps_failures(id) {
+            self.hold_failures(id, &mut page.runs);
+        }
         if let Some(earlier) = earlier_retention(&page.runs, now).filter(|it| *it > retention)
             && let Some(granted) = self.namespaces.grant_grace(id, earlier, now)
         {
@@ -196,6 +200,21 @@ impl Task {
         } else {
             Ok(page.runs)
         }
+    }
+
+    /// Leaves out the failures whose own retention is not over. Their wake times show that they are failures.
+    fn hold_failures(&mut self, namespace: Uuid, runs: &mut Vec<Expired>) {
+        let time = self.clock.read();
+        runs.retain(|run| {
+            let closed = Timestamp(run.close_time);
+            let until = time.certain_at(closed, FAILURE_RETENTION, Duration::ZERO);
+            let is_kept =
+                run.wake_at == Some(closed.after(FAILURE_RETENTION).0) && until > time.time();
+            if is_kept {
+                self.scans.hold(namespace, closed, until);
+            }
+            !is_kept
+        });
     }
 
     /// Leaves out the runs that only a jump of the clock has made due. A deletion cannot be undone.

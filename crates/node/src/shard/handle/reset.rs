@@ -36,7 +36,8 @@ fn bytes_to_reset(cell: &Cell) -> usize {
 }
 
 impl Shards {
-    /// Opens a run that begins with another one's events, and ends the current one. Returns the new run.
+    /// Opens a run that begins with another one's events, and ends the current one. Returns the new run. `prepare` may refuse or
+    /// change the reset, once the old run is read.
     ///
     /// # Errors
     /// As for a step of the run that is reset; what the engine refuses; [`CallError::Unavailable`].
@@ -46,7 +47,7 @@ impl Shards {
         workflow_id: impl Into<Arc<str>>,
         run_id: Option<Uuid>,
         request: ResetWorkflowExecutionRequest,
-        authorize: impl Fn(&Reset) -> Result<(), Rejection>,
+        prepare: impl Fn(&mut Reset) -> Result<(), Rejection>,
     ) -> Result<Uuid, CallError> {
         let workflow_id = workflow_id.into();
         let request = Box::new(request);
@@ -57,7 +58,7 @@ impl Shards {
             let base = self.read_cell(run(run_id), |cell| JournalSeen::of(&cell.state)).await?;
             let mut reset = Reset::new(request.clone(), base.clone());
             let copies = self.read_base(&run(None).key(base.run_id), base.seq, &mut reset).await?;
-            authorize(&reset).map_err(CallError::Rejected)?;
+            prepare(&mut reset).map_err(CallError::Rejected)?;
             let base = self.read_later(&run, base, &mut reset).await?;
             // This reader keeps the run in memory while the shard loads the current one.
             let (reader, _waits) = Reader::of(|_: &Cell| ());

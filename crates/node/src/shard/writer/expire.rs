@@ -2,9 +2,11 @@
 
 use super::Shard;
 use super::quarantine::Broken;
+use crate::shard::cache::cell::Cell;
 use crate::shard::cache::{ExecutionIdRef, Tombstone};
 use crate::shard::expiry::scans::keeps_alike;
 use crate::shard::inbox::expired::Due;
+use engine::values::time::Timestamp;
 
 enum Verdict {
     /// It is deleted, or it has messages. Then the write for its last answer tells the task of it.
@@ -37,6 +39,16 @@ impl Shard {
         }
     }
 
+    /// A failure that still has work lacks the wake time by which the task holds failures back. Its next write brings it there.
+    fn outlasts_retention(&self, Due { run, namespace }: &Due) -> bool {
+        let retention = |cell: &Cell| cell.retention(namespace, &*self.outside.namespaces);
+        let end = self
+            .cache
+            .get(run.key.run_id)
+            .map(|cell| Timestamp(run.close_time).after(retention(cell)));
+        !run.is_silent() && end.is_some_and(|end| end > self.clock.now())
+    }
+
     fn expire(&mut self, due: &Due, has_asked: bool) -> Verdict {
         let (run, key) = (&due.run, &due.run.key);
         let present = self.namespace(key.namespace).known();
@@ -44,7 +56,9 @@ impl Shard {
             return Verdict::Again;
         }
         if self.cache.contains(key.run_id) {
-            self.remove_if_silent(key.run_id);
+            if !self.outlasts_retention(due) {
+                self.remove_if_silent(key.run_id);
+            }
             return Verdict::Done;
         }
         let broken = self.quarantine.get(key.run_id);

@@ -16,6 +16,7 @@ use uuid::Uuid;
 
 use super::Shard;
 use super::decide::Decided;
+use crate::registry::namespaces::NamespaceById;
 use crate::shard::CallError;
 use crate::shard::answer::{AnswerTo, QueryAnswer};
 use crate::shard::cache::Tombstone;
@@ -130,7 +131,15 @@ impl Shard {
         if let Some(record) = record {
             let continued = successor.is_some();
             let record = cell.append_step(first_event_id, &record, &self.formats);
-            let write = write_of(cell, namespace, record, row_changed, continued, now);
+            let write = write_of(
+                cell,
+                namespace,
+                &*self.outside.namespaces,
+                record,
+                row_changed,
+                continued,
+                now,
+            );
             let has_snapshot = write.snapshot.is_some();
             cell.last_commit = self.pipeline.write(write);
             if has_snapshot {
@@ -216,7 +225,8 @@ impl Shard {
         );
         let first_event_id = self.write_copied(&mut cell, namespace, copied, copies);
         let record = cell.append_step(first_event_id, &record, &self.formats);
-        let write = write_of(&mut cell, namespace, record, true, false, now);
+        let write =
+            write_of(&mut cell, namespace, &*self.outside.namespaces, record, true, false, now);
         let commit = self.pipeline.write(write);
         cell.last_commit = commit;
         self.expiry.written(&cell);
@@ -330,6 +340,7 @@ fn attach_history(cell: &mut Cell, task: &mut WorkflowTask) -> Attached {
 fn write_of(
     cell: &mut Cell,
     namespace: &Namespace,
+    namespaces: &dyn NamespaceById,
     record: NewRecord,
     row_changed: bool,
     continued: bool,
@@ -340,7 +351,7 @@ fn write_of(
     if row_changed {
         write.row = Some(row(&cell.state, namespace, cell.current && !continued));
     }
-    write.wake_at = cell.wake_to_write(namespace.retention, now);
+    write.wake_at = cell.wake_to_write(cell.retention(namespace, namespaces), now);
     if let Some(wake) = write.wake_at {
         cell.stored_wake = wake;
     }

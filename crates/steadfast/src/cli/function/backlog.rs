@@ -1,4 +1,4 @@
-//! The events that a pause holds back. They have no runs yet, so a bulk action does not find them.
+//! The events that wait in a debounce, a batch or a pause. They have no runs yet, so a bulk action does not find them.
 
 use proto::steadfast::api::v1::{Cancellation, CreateCancellationRequest};
 
@@ -18,13 +18,15 @@ pub(super) async fn cancel(context: &Context<'_>, chosen: &ChosenRuns) -> Result
         None => None,
     };
     for function in functions::all(context, true).await? {
-        let (count, function_id) = (function.held_back.unwrap_or_default().paused, function.id);
+        let (held, function_id) = (function.held_back.unwrap_or_default(), function.id);
+        let count = held.paused + held.debounced + held.batched;
         if count == 0 || only.as_ref().is_some_and(|id| *id != function_id) {
             continue;
         }
         let events = counted(count, "event");
-        let events = printable(&format!("{events} that the pause of {function_id} holds back"));
-        // A regular `--older-than` must not cancel work only because a pause has delayed it.
+        let holder = if count == held.paused { "pause" } else { "flow control" };
+        let events = printable(&format!("{events} that the {holder} of {function_id} holds back"));
+        // A regular `--older-than` must not cancel work only because it has had to wait.
         if chosen.filter != Filter::default() {
             remark(&format!("This leaves out {events}. Without a filter, it leaves out none.\n"));
         } else if chosen.many.dry_run {

@@ -37,8 +37,12 @@ pub(super) async fn function(context: &Context<'_>, asked: &FunctionCommand) -> 
         FunctionCommand::Pause { function, reason } => pause(context, function, reason).await?,
         FunctionCommand::Resume { function } => resume(context, function).await?,
         FunctionCommand::Cancel { runs, stuck } => return cancel(context, runs, *stuck).await,
-        FunctionCommand::Replay { runs, status, from_step, force } => {
-            return replay(context, runs, *status, from_step, *force).await;
+        FunctionCommand::Replay { runs, status, from_step, from_failed_step, force } => {
+            let (from_step, from_failed_step) =
+                (from_step.clone().unwrap_or_default(), *from_failed_step);
+            let action =
+                BulkAction { from_step, from_failed_step, force: *force, ..Default::default() };
+            return replay(context, runs, *status, action).await;
         }
         FunctionCommand::Rerun { run, from_step } => rerun(context, run, from_step).await?,
     }
@@ -71,7 +75,7 @@ async fn rerun(context: &Context<'_>, run: &str, from_step: &Option<String>) -> 
         function_run_id: run.to_owned(),
         from_step: from_step.clone().unwrap_or_default(),
         request_id: client::parts::request_id(),
-        only_if_latest: false,
+        ..Default::default()
     };
     let id = context.call(request).await?.function_run_id;
     context.confirm(&object! { "id": id, "rerunOf": run }, &format!("Started the run {id}."))
@@ -104,8 +108,7 @@ async fn replay(
     context: &Context<'_>,
     chosen: &ChosenRuns,
     status: Option<Ended>,
-    from_step: &Option<String>,
-    force: bool,
+    action: BulkAction,
 ) -> Result<ExitCode> {
     let status = match status {
         None => FunctionRunStatus::Unspecified,
@@ -113,13 +116,7 @@ async fn replay(
         Some(Ended::Failed) => FunctionRunStatus::Failed,
         Some(Ended::Canceled) => FunctionRunStatus::Canceled,
     };
-    let action = BulkAction {
-        verb: Verb::Replay.into(),
-        run_status: status.into(),
-        force,
-        from_step: from_step.clone().unwrap_or_default(),
-        ..Default::default()
-    };
+    let action = BulkAction { verb: Verb::Replay.into(), run_status: status.into(), ..action };
     act(context, chosen, action).await
 }
 

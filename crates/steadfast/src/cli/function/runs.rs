@@ -98,13 +98,17 @@ impl Item for FunctionRun {
 
 pub(super) async fn show(context: &Context<'_>, id: &str) -> Result<()> {
     let (namespace, function_run_id) = (context.namespace.clone(), id.to_owned());
-    let described = context.call(DescribeFunctionRunRequest { namespace, function_run_id }).await?;
+    let request =
+        DescribeFunctionRunRequest { namespace, function_run_id, includes_work_state: true };
+    let described = context.call(request).await?;
+    let work = word(described.work_state().as_str_name(), "WORK_STATE_");
     let run = described.run.unwrap_or_default();
     let details = object! {
         "startedAt": rfc_3339(of_wire(run.start_time)), "events": json::raw(&run.events_json),
         "output": json::raw(&run.output_json), "steps": Vec::from_iter(run.steps.iter().map(step_json)),
+        "work": work,
     };
-    context.answer(&json::extended(&run.json(context), &details), &text(context, &run))
+    context.answer(&json::extended(&run.json(context), &details), &text(context, &run, work))
 }
 
 fn step_state(step: &FunctionStep) -> &'static str {
@@ -139,7 +143,7 @@ fn stack(error_json: &str) -> String {
     stack.unwrap_or_default().to_owned()
 }
 
-fn text(context: &Context<'_>, run: &FunctionRun) -> String {
+fn text(context: &Context<'_>, run: &FunctionRun, work: String) -> String {
     let has_result = run.status() == FunctionRunStatus::Completed;
     let last_attempt = run.steps.iter().rev().find_map(|step| step.attempts.last());
     let error = given(&run.output_json).or(last_attempt.map(|it| it.error_json.as_str()));
@@ -147,6 +151,7 @@ fn text(context: &Context<'_>, run: &FunctionRun) -> String {
     let all = [
         ("Run", run.id.clone()),
         ("Function", run.function_id.clone()),
+        ("Work", work),
         ("Status", status_of(run)),
         ("Created", context.time(of_wire(run.create_time))),
         ("Started", context.time(of_wire(run.start_time))),

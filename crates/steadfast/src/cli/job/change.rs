@@ -7,7 +7,9 @@ use api::jobs::OPERATIONS_MAX;
 use proto::steadfast::api::v1::BulkAction;
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Backoff, JobId, Json, NewJob, Nothing, Remove, Retry, outcome};
+use proto::steadfast::jobs::v1::{
+    Backoff, Configure, JobId, Json, NewJob, Nothing, Remove, Retry, Settings, outcome,
+};
 
 use super::calls::{existing, states_of};
 use crate::cli::context::Context;
@@ -126,4 +128,24 @@ pub(super) async fn set_paused(context: &Context<'_>, queue: &str, is_paused: bo
     context.job_queue(queue).change(operation).await?;
     let json = object! { "queue": queue, "isPaused": is_paused };
     context.confirm(&json, &format!("{done} the queue {queue}."))
+}
+
+pub(super) async fn set_timeout(
+    context: &Context<'_>,
+    queue: &str,
+    timeout: Duration,
+) -> Result<()> {
+    existing(context, queue).await?;
+    let timeout_ms =
+        Some(u64::try_from(timeout.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX));
+    let set = Some(Settings { timeout_ms, ..Settings::default() });
+    context.job_queue(queue).change(Kind::Configure(Configure { set, unset: Vec::new() })).await?;
+    let sentence = match timeout.is_zero() {
+        true => format!("The queue {queue} has no timeout."),
+        false => format!(
+            "An attempt in the queue {queue} fails after {}.",
+            text::duration::precise(timeout)
+        ),
+    };
+    context.confirm(&object! { "queue": queue, "timeoutMs": timeout_ms }, &sentence)
 }

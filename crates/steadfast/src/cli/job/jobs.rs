@@ -12,7 +12,7 @@ use crate::cli::json::{self, Json, object};
 use crate::cli::listing::{Item, Listing};
 use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::table::fields;
-use crate::cli::words::{number, of_millis, rfc_3339, to_wire};
+use crate::cli::words::{counted, number, of_millis, rfc_3339, to_wire};
 use crate::config::job_command::ListJobs;
 
 const PAGE_MAX: usize = 1000;
@@ -45,6 +45,7 @@ fn search(asked: &ListJobs) -> Search {
         text: asked.sought.clone().unwrap_or_else(|| text(&filter.text)),
         name: text(&filter.name),
         error: text(&filter.error),
+        is_exact_error: filter.exact,
         id_part: text(&filter.id),
         after: filter.after.map(|time| time.as_millisecond()),
         before: filter.before.map(|time| time.as_millisecond()),
@@ -126,6 +127,7 @@ impl Item for InQueue<Job> {
             "data": value(&job.data), "result": value(&job.result), "error": job.error,
             "stackTraces": job.stack_traces, "progress": value(&job.progress),
             "attemptsMade": job.attempts_made, "attempts": job.attempts.max(1),
+            "attemptsStarted": job.attempts_started, "stalledCount": job.stalled_count,
             "priority": job.priority, "group": job.group, "scheduler": job.scheduler_id,
             "parent": parent, "children": job.children, "worker": job.worker,
             "addedAt": time(Some(job.added_at)), "dueAt": time(job.due_at),
@@ -174,6 +176,10 @@ fn text(context: &Context<'_>, queue: &str, job: &Job, log: &[String]) -> String
         ("Name", job.name.clone()),
         ("State", job.state().word()),
         ("Attempts", format!("{} of {}", job.attempts_made, job.attempts.max(1))),
+        (
+            "Stalled",
+            if job.stalled_count > 0 { counted(job.stalled_count, "time") } else { String::new() },
+        ),
         ("Group", job.group().to_owned()),
         ("Scheduler", job.scheduler_id().to_owned()),
         ("Parent", parent.unwrap_or_default()),

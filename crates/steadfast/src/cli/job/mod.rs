@@ -34,6 +34,7 @@ pub(super) async fn job(context: &Context<'_>, asked: &JobCommand) -> Result<Exi
                 if *delayed { &[State::Waiting, State::Delayed] } else { &[State::Waiting] };
             return change::matching(context, Verb::Remove, jobs, states, &[]).await;
         }
+        JobCommand::Set { queue, timeout } => change::set_timeout(context, queue, *timeout).await?,
         JobCommand::Pause(it) => change::set_paused(context, &it.queue, true).await?,
         JobCommand::Resume(it) => change::set_paused(context, &it.queue, false).await?,
         JobCommand::Groups(it) => queues::groups(context, &it.queue).await?,

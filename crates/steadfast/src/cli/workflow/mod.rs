@@ -1,6 +1,7 @@
 //! `steadfast workflow`.
 
 mod change;
+mod continuation;
 mod events;
 mod history;
 mod list;
@@ -29,6 +30,9 @@ pub(super) async fn workflow(context: &Context<'_>, asked: &WorkflowCommand) -> 
         }
         WorkflowCommand::Cancel(asked) => change::cancel(context, asked).await,
         WorkflowCommand::Terminate(asked) => change::terminate(context, asked).await,
+        WorkflowCommand::Continue(asked) => {
+            return continuation::continue_all(context, asked).await;
+        }
         WorkflowCommand::Reset(asked) => reset::reset(context, asked).await,
         WorkflowCommand::Pause(asked) => change::pause(context, asked).await,
         WorkflowCommand::Resume(asked) => change::resume(context, asked).await,

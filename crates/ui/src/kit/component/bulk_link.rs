@@ -37,3 +37,8 @@ fn tabs_for(act: &str) -> &'static [&'static str] {
         _ => &[],
     }
 }
+
+/// The address of the confirmation for the continuation of the workflows that match a filter.
+pub(crate) fn for_workflows(view: &View, query: &str) -> String {
+    Values::of([("act", "continue")]).with("query", query).after(&view.link(["start-bulk-action"]))
+}

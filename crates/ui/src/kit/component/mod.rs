@@ -136,7 +136,7 @@ fn why_cols(
         @if !explanation.evidence.is_empty() || !explanation.next_steps.is_empty() {
             div.why-cols {
                 @if !explanation.evidence.is_empty() { div { h3 { "How we know" } (know(view, explanation)) } }
-                div { h3 { "What to do" } (todo(view, explanation, actions)) }
+                @if !explanation.next_steps.is_empty() { div { h3 { "What to do" } (todo(view, explanation, actions)) } }
             }
         }
         @if let Some(help) = help { (runbook(help)) }

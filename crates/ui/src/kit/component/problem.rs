@@ -6,7 +6,7 @@ use proto::steadfast::api::v1::{
 };
 
 use super::bulk_link;
-use super::{level_icon, recurring, text, work_type, workflow_address};
+use super::{level_icon, recurring, text, work_filter, work_type, workflow_address};
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use runbooks::Runbook;
@@ -60,6 +60,9 @@ fn explaining_page(view: &View, problem: &Problem) -> Option<String> {
     Some(match (&problem.schedule_id[..], example, &problem.task_queue[..]) {
         _ if is_of_one_job => view.link(["job-queues", job_queue, "jobs", job_id]),
         _ if !job_queue.is_empty() => view.link(["job-queues", job_queue]),
+        _ if !problem.event_name.is_empty() => {
+            Values::of([("name", &*problem.event_name)]).after(&view.link(["events"]))
+        }
         _ if !function_run_id.is_empty() => view.link(["function-runs", function_run_id]),
         _ if !function_id.is_empty() => view.link(["functions", function_id]),
         ("", Some(run), _) => workflow_address(view, &run.workflow_id, &run.run_id),
@@ -72,7 +75,7 @@ fn explaining_page(view: &View, problem: &Problem) -> Option<String> {
 /// The page that confirms an action on all that have a problem, and the words of its button.
 fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str)> {
     let Problem { query, job_queue, function_id, error, .. } = problem;
-    let with_error = Values::of([("error", &error[..])]);
+    let with_error = work_filter::of_group(error, true);
     Some(match problem.reason() {
         // Without the type of an activity, a step of the small SDK fails. Only its worker retries that.
         Reason::ActivityFails if !query.is_empty() && !problem.activity_type.is_empty() => {
@@ -87,6 +90,18 @@ fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str
             bulk_link::for_runs(view, function_id, "replay", &with_error.with("status", "Failed")),
             "Rerun these…",
         ),
+        Reason::TimedOut if !function_id.is_empty() && !error.is_empty() => (
+            bulk_link::for_runs(
+                view,
+                function_id,
+                "replay",
+                &with_error.with("status", "Canceled"),
+            ),
+            "Rerun these…",
+        ),
+        Reason::Failed | Reason::TimedOut if !query.is_empty() => {
+            (bulk_link::for_workflows(view, query), "Continue these…")
+        }
         Reason::Paused if !function_id.is_empty() => {
             (view.link(["functions", function_id, "resume"]), "Resume…")
         }
@@ -144,13 +159,22 @@ pub(crate) fn action_button(view: &View, action: &Action) -> Markup {
         ActionKind::PromoteJob => (change("promote", &job.id), "Promote…"),
         ActionKind::ResumeJobQueue => (change("resume", ""), "Resume queue…"),
         ActionKind::RetryFailedJobs => (
-            bulk_link::for_jobs(view, &job.queue, "retry-all", &Values::of([("error", name)])),
+            bulk_link::for_jobs(
+                view,
+                &job.queue,
+                "retry-all",
+                &work_filter::of_group(name, !action.value.is_empty()),
+            ),
             "Retry these…",
         ),
         ActionKind::ResumeFunction => {
             (view.link(["functions", name, "resume"]), "Resume function…")
         }
         ActionKind::RerunFunction => (view.link(["function-runs", name, "rerun"]), "Rerun…"),
+        ActionKind::ContinueFunctionRun => {
+            let run = Values::of([("act", "replay"), ("id", name), ("from", "failed")]);
+            (run.after(&view.link(["start-bulk-action"])), "Continue…")
+        }
         ActionKind::CancelFunctionRun => {
             (view.link(["function-runs", name, "cancel"]), "Cancel run…")
         }

@@ -12,7 +12,7 @@ use crate::kit::view::View;
 use crate::kit::words::{counted, number, time};
 
 /// Its parameters in addresses.
-pub(crate) const NAMES: [&str; 6] = ["q", "name", "error", "id", "after", "before"];
+pub(crate) const NAMES: [&str; 7] = ["q", "name", "error", "id", "after", "before", "exact"];
 
 /// The usual spans: a label, `after` and `before`.
 const SPANS: [(&str, &str, &str); 6] = [
@@ -45,14 +45,22 @@ pub(crate) fn read(view: &View, values: &Values) -> WorkFilter {
         error: text("error"),
         text: text("q"),
         id: text("id"),
+        is_exact_error: values.get("exact") == "1",
     }
 }
 
 /// The parameters from which [`read`] makes this filter, at any time and in any zone.
 pub(crate) fn values_of(filter: &WorkFilter) -> Values {
-    let WorkFilter { after, before, name, error, text, id } = filter;
-    let fields = NAMES.into_iter().zip([text, name, error, id, after, before]);
+    let WorkFilter { after, before, name, error, text, id, is_exact_error } = filter;
+    let exact = if *is_exact_error { "1" } else { "" };
+    let fields = NAMES.into_iter().zip([text, name, error, id, after, before, exact]);
     fields.fold(Values::default(), |values, (field, text)| values.with(field, text))
+}
+
+/// The parameters for one group of errors. `is_recent` limits it to the failures that the overview counts.
+pub(crate) fn of_group(form: &str, is_recent: bool) -> Values {
+    let group = Values::default().with("error", form).with("exact", "1");
+    group.with("after", if is_recent { "24 hours ago" } else { "" })
 }
 
 /// What is wrong with a field.
@@ -99,6 +107,10 @@ pub(crate) fn form(view: &View, path: &str, values: &Values, keep: &[&str]) -> M
                     (field("after", "From", "2 hours ago"))
                     (field("before", "Until", "2026-03-17 14:00"))
                 }
+                label.opt {
+                    input type="checkbox" name="exact" value="1" checked[values.get("exact") == "1"];
+                    " " span { "Only the group with exactly this error" }
+                }
                 span.seg role="group" aria-label="Time" {
                     @for (label, after, before) in SPANS {
                         @let is_chosen = (values.get("after"), values.get("before")) == (after, before);
@@ -130,7 +142,10 @@ fn field(view: &View, values: &Values, name: &str, label: &str, example: &str) -
 pub(crate) fn in_words(view: &View, filter: &WorkFilter, event: &str) -> Markup {
     let texts = [
         ("with the name", &filter.name),
-        ("with the error", &filter.error),
+        (
+            if filter.is_exact_error { "with exactly the error" } else { "with the error" },
+            &filter.error,
+        ),
         ("with the text", &filter.text),
         ("whose id has", &filter.id),
     ];
@@ -141,6 +156,7 @@ pub(crate) fn in_words(view: &View, filter: &WorkFilter, event: &str) -> Markup 
         @for (words, text) in texts {
             @if !text.is_empty() { ", " (words) " " code { (name::shown(text, 300)) } }
         }
+        @if filter.is_exact_error && filter.error.is_empty() { ", without an error message" }
         @match (when(&filter.after), when(&filter.before)) {
             (Some(after), Some(before)) => { ", " (event) " from " b { (after) } " until " b { (before) } }
             (Some(after), None) => { ", " (event) " since " b { (after) } }

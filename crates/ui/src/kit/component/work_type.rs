@@ -24,6 +24,7 @@ pub(crate) fn values(work: &Name) -> Values {
         Name::WorkflowType(name) => Values::default().with("type", name),
         Name::JobQueue(name) => Values::default().with("queue", name),
         Name::FunctionId(name) => Values::default().with("function", name),
+        Name::EventName(name) => Values::default().with("event", name),
     }
 }
 
@@ -32,6 +33,7 @@ pub(crate) fn read(values: &Values) -> Result<Name, Failure> {
         "type" => Some(Name::WorkflowType(name.to_owned())),
         "queue" => Some(Name::JobQueue(name.to_owned())),
         "function" => Some(Name::FunctionId(name.to_owned())),
+        "event" => Some(Name::EventName(name.to_owned())),
         _ => None,
     });
     let missing = "This page needs a workflow type, a job queue or a function.";
@@ -47,6 +49,9 @@ pub(crate) fn link(view: &View, work: &Name) -> Markup {
         }
         Name::JobQueue(name) => ("job queue", name, view.link(["job-queues", name])),
         Name::FunctionId(name) => ("function", name, view.link(["functions", name])),
+        Name::EventName(name) => {
+            ("event", name, Values::of([("name", &**name)]).after(&view.link(["events"])))
+        }
     };
     html! { (noun) " " a href=(address) { (name::shown(name, 200)) } }
 }

@@ -3,7 +3,7 @@
 use crate::kit::api::Failure;
 use crate::kit::component::condition::Conditions;
 use crate::kit::component::form::{Typed, buttons, hidden};
-use crate::kit::component::{condition, name, workflow_address};
+use crate::kit::component::{bulk_link, condition, name, workflow_address};
 use crate::kit::listing::filter::Filter;
 use crate::kit::listing::in_words;
 use crate::kit::listing::list::{List, NO_CHILDREN};
@@ -24,6 +24,7 @@ use super::pause;
 use super::selection::{ACTIVITIES, Group, Selection, WORKFLOWS, count};
 use crate::frame::{Page, Place};
 use crate::pages::action::Action;
+use crate::pages::bulk_action::{self, Asked};
 
 const EXAMPLES: i32 = 5;
 /// The server makes no more calls per second.
@@ -37,6 +38,14 @@ fn asked(typed: &Typed) -> Result<(Action, Selection), Failure> {
 }
 
 pub(super) async fn start(view: View, mut typed: Typed) -> Result<Response, Failure> {
+    let (action, selection) = asked(&typed)?;
+    if action == Action::Reset && typed.get("target") == "failed" && !typed.has("more") {
+        let given =
+            Values::default().with("reason", typed.get("reason")).with("request", typed.get("job"));
+        let given = given.with("shown", typed.get("shown"));
+        return bulk_action::start(&view, Asked::of_workflows(&selection.filter(false), given))
+            .await;
+    }
     if !typed.has("more")
         && let Some(response) = try_start(&view, &mut typed).await?
     {
@@ -320,6 +329,12 @@ async fn confirmation(
     if action == Action::Retry {
         typed.preset("activity", failing_activity(groups));
     }
+    if action == Action::Reset {
+        let has_failed = |it: &Group| {
+            matches!(it.condition, Condition::Failed | Condition::TimedOut | Condition::Terminated)
+        };
+        typed.preset("target", if groups.iter().all(has_failed) { "failed" } else { "last" });
+    }
     let rate = typed.parsed::<f64>("rate").filter(|rate| *rate > 0.0);
     let seconds = rate.map(|rate| total as f64 / rate).filter(|seconds| *seconds < 1e9);
     let takes = seconds.map_or_else(String::new, |seconds| {
@@ -333,7 +348,7 @@ async fn confirmation(
     let is_batch = !matches!(action, Action::Pause | Action::Unpause);
     html! {
         form.box.flow method="post" action=(view.link(["start-batch-operation"])) {
-            (own_fields(typed, action))
+            (own_fields(typed, action, &bulk_link::for_workflows(view, &selection.filter(false))))
             (typed.text("reason", "Reason", "Recorded with the operation."))
             @if is_batch { (typed.digits("rate", per_second, format!("{takes}You can stop it halfway."))) }
             @if action.is_final() {
@@ -356,8 +371,8 @@ fn failing_activity(groups: &[Group]) -> &str {
     if activities.all(|activity| activity == first) { first } else { "" }
 }
 
-/// The fields that only this action has.
-fn own_fields(typed: &Typed, action: Action) -> Markup {
+/// The fields that only this action has. `continuation` is the address of the preview for the failed steps.
+fn own_fields(typed: &Typed, action: Action, continuation: &str) -> Markup {
     match action {
         Action::Signal => html! {
             (typed.text("signal", "Name of the signal", ""))
@@ -368,17 +383,25 @@ fn own_fields(typed: &Typed, action: Action) -> Markup {
             typed.text("activity", "Type of the activity", help)
         }
         Action::Reset => {
-            let first = typed.get("target") == "first";
+            let target = typed.get("target");
             html! {
                 fieldset.field {
                     legend { "Continue from" }
                     label.opt {
-                        input type="radio" name="target" value="last" checked[!first];
-                        span { "the last workflow task" }
-                        small { "Repeats what came after it, such as a failed last step." }
+                        input type="radio" name="target" value="failed" checked[target == "failed"];
+                        span { "the failed step" }
+                        small {
+                            "Keeps the steps that have succeeded, and leaves out the runs in which work began after the failure. "
+                            a href=(continuation) { "Show what runs again" }
+                        }
                     }
                     label.opt {
-                        input type="radio" name="target" value="first" checked[first];
+                        input type="radio" name="target" value="last" checked[target == "last"];
+                        span { "the last workflow task" }
+                        small { "Repeats what the code began there. A step that had failed before stays failed." }
+                    }
+                    label.opt {
+                        input type="radio" name="target" value="first" checked[target == "first"];
                         span { "the beginning" }
                         small { "Repeats all steps with the same input." }
                     }
@@ -391,6 +414,9 @@ fn own_fields(typed: &Typed, action: Action) -> Markup {
 
 /// What a script would send.
 async fn api_call(view: &View, selection: &Selection, action: Action, typed: &Typed) -> Markup {
+    if action == Action::Reset && typed.get("target") == "failed" {
+        return html! {};
+    }
     let namespace = encoded(&view.namespace);
     let mut typed = Typed::from(typed.without(&[]));
     let text = match request(view, selection, action, &mut typed).await {

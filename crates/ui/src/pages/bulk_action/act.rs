@@ -16,6 +16,7 @@ pub(super) enum Act {
     Drain,
     Cancel,
     Replay,
+    Continue,
 }
 
 impl Act {
@@ -27,6 +28,7 @@ impl Act {
             "drain" => Self::Drain,
             "cancel" => Self::Cancel,
             "replay" => Self::Replay,
+            "continue" => Self::Continue,
             _ => return None,
         })
     }
@@ -38,11 +40,12 @@ impl Act {
             Self::Clean | Self::Drain => Verb::Remove,
             Self::Cancel => Verb::Cancel,
             Self::Replay => Verb::Replay,
+            Self::Continue => Verb::Continue,
         }
     }
 
     pub(super) fn is_about_jobs(self) -> bool {
-        !matches!(self, Self::Cancel | Self::Replay)
+        !matches!(self, Self::Cancel | Self::Replay | Self::Continue)
     }
 
     /// The states that its page offers, with their labels. The first choice is the default.
@@ -60,6 +63,7 @@ impl Act {
                 ("Also delayed", "waiting,prioritized,delayed"),
             ],
             Self::Cancel => &[("Running", "running"), ("Stuck", "stuck")],
+            Self::Continue => &[("Failed", "failed")],
             Self::Replay => {
                 &[("Failed", "failed"), ("Canceled", "canceled"), ("Completed", "completed")]
             }
@@ -79,6 +83,12 @@ impl Asked {
     pub(crate) fn of_jobs(queue: &str, values: &Values) -> Option<Self> {
         let act = Act::named(values.get("act")).filter(|act| act.is_about_jobs())?;
         Some(Self { act, source: queue.to_owned(), values: values.clone() })
+    }
+
+    /// The continuation of the workflows that match a filter.
+    pub(crate) fn of_workflows(query: &str, values: Values) -> Self {
+        let values = values.with("act", "continue").with("query", query);
+        Self { act: Act::Continue, source: String::new(), values }
     }
 
     pub(super) fn of_runs(values: &Values) -> Option<Self> {
@@ -108,8 +118,8 @@ impl Asked {
     }
 
     /// The parameters besides the filter.
-    pub(super) fn kept(&self) -> [&'static str; 4] {
-        ["act", "function", "force", self.tab()]
+    pub(super) fn kept(&self) -> [&'static str; 7] {
+        ["act", "function", "force", "from", "query", "from-step", self.tab()]
     }
 
     /// The parameters that ask for the same action at any later time.
@@ -132,10 +142,23 @@ impl Asked {
                 states.split(',').map(state).collect::<Option<_>>().ok_or_else(unknown)?;
             return Ok(BulkAction { job_queue: source, job_states, ..action });
         }
-        let only_stuck = states == "stuck";
+        let force = self.values.get("force") == "1";
+        if self.act == Act::Continue {
+            let [workflow_query, from_step] =
+                ["query", "from-step"].map(|it| self.values.get(it).to_owned());
+            return Ok(BulkAction { workflow_query, from_step, force, ..action });
+        }
+        let (only_stuck, from_failed_step) =
+            (states == "stuck", self.values.get("from") == "failed");
         let status = name("FUNCTION_RUN_STATUS_", if only_stuck { "running" } else { &states });
         let run_status = FunctionRunStatus::from_str_name(&status).ok_or_else(unknown)?.into();
-        let force = self.values.get("force") == "1";
-        Ok(BulkAction { function_id: source, run_status, only_stuck, force, ..action })
+        Ok(BulkAction {
+            function_id: source,
+            run_status,
+            only_stuck,
+            force,
+            from_failed_step,
+            ..action
+        })
     }
 }

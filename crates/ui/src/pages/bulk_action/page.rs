@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::kit::api::Failure;
 use crate::kit::component::form::{Typed, buttons, hidden, once, request_id};
-use crate::kit::component::{none, work_filter};
+use crate::kit::component::{name, none, work_filter};
 use crate::kit::listing::{from_hex, to_hex};
 use crate::kit::values::Values;
 use crate::kit::view::View;
@@ -21,7 +21,9 @@ use proto::temporal::api::workflowservice::v1::DescribeBatchOperationRequest;
 use tokio::time::timeout;
 
 use super::act::{Act, Asked};
-use super::words::{effect, is_final, list_address, noun, selection, source_address, table, title};
+use super::words::{
+    effect, is_final, list_address, noun, repeated, selection, source_address, table, title,
+};
 use crate::frame::{Page, Place};
 
 /// The page counts no further when it has had this [`View::cost`]. With one more call, it still comes within 200 ms.
@@ -40,7 +42,10 @@ pub(crate) async fn form(view: &View, asked: Asked) -> Result<Response, Failure>
 pub(crate) async fn start(view: &View, asked: Asked) -> Result<Response, Failure> {
     let mut typed = Typed::from(asked.values.clone());
     let job_id = request_id(&typed);
-    let action = BulkAction { from_step: typed.get("step").to_owned(), ..asked.action(view)? };
+    let mut action = asked.action(view)?;
+    if asked.act == Act::Replay {
+        typed.get("step").clone_into(&mut action.from_step);
+    }
     let request = StartBulkActionRequest {
         namespace: view.namespace.clone(),
         job_id: job_id.clone(),
@@ -98,7 +103,7 @@ async fn count(
     Ok(preview)
 }
 
-/// The events that a pause holds back have no runs yet, so only a cancellation reaches them.
+/// The events that wait in a debounce, a batch or a pause have no runs yet, so only a cancellation reaches them.
 async fn backlogs(view: &View, asked: &Asked, action: &BulkAction) -> Result<Markup, Failure> {
     if asked.act != Act::Cancel || action.only_stuck || !action.ids.is_empty() {
         return Ok(html! {});
@@ -108,9 +113,13 @@ async fn backlogs(view: &View, asked: &Asked, action: &BulkAction) -> Result<Mar
     functions.retain(|it| action.function_id.is_empty() || it.id == action.function_id);
     Ok(html! {
         @for function in &functions {
-            @if let Some(held) = function.held_back.filter(|held| held.paused > 0) {
+            @let held = function.held_back.unwrap_or_default();
+            @let count = held.paused + held.debounced + held.batched;
+            @if count > 0 {
                 p {
-                    "This leaves out " (counted(held.paused, "event")) " that the pause of " (function.id) " holds back. "
+                    "This leaves out " (counted(count, "event")) " that the "
+                    @if count == held.paused { "pause" } @else { "flow control" }
+                    " of " (function.id) " holds back. "
                     a href=(view.link(["functions", function.id.as_str(), "cancel"])) { "Cancel runs and events" }
                 }
             }
@@ -130,6 +139,7 @@ async fn show(view: &View, asked: &Asked, typed: &Typed) -> Result<Response, Fai
     let heading = title(&action, preview.as_ref().filter(|_| more.is_none()).map(|it| it.count));
     let (place, source) = match asked.act.is_about_jobs() {
         true => (Place::JobQueues, &*action.job_queue),
+        false if asked.act == Act::Continue => (Place::Workflows, "Workflows"),
         false if action.function_id.is_empty() => (Place::Functions, "Functions"),
         false => (Place::Functions, &*action.function_id),
     };
@@ -144,19 +154,17 @@ async fn show(view: &View, asked: &Asked, typed: &Typed) -> Result<Response, Fai
             }
             (typed.problem())
             (backlogs)
-            @if let Some(count) = preview.as_ref().map(|it| it.left_out_count).filter(|count| *count > 0) {
-                p id="left-out" {
-                    "This leaves out " (counted(count, "run")) " whose work a rerun has taken over. "
-                    a href=(asked.pinned(&action).with("force", "1").after(&path)) { "Include all" }
-                }
-            }
+            @if let Some(preview) = &preview { (left_out(view, asked, &action, preview)) }
             @match (&preview, &more) {
                 (None, _) => (none("The filter cannot be read", "Correct it below.")),
                 (Some(preview), None) if preview.count == 0 => {
                     (none("Nothing to do", format!("No {} matches.", noun(&action))))
                 }
                 (Some(preview), more) => div.cols.main {
-                    (examples(view, &action, preview))
+                    div.flow {
+                        @if asked.act == Act::Continue { (repeated(&preview.repeated_steps)) }
+                        (examples(view, &action, preview))
+                    }
                     @match more {
                         Some(more) => (counting(view, &action, preview, more)),
                         None => (confirmation(view, asked, &action, preview, typed)),
@@ -166,10 +174,48 @@ async fn show(view: &View, asked: &Asked, typed: &Typed) -> Result<Response, Fai
         }
         section.flow {
             div.head { h2 { "Change the filter" } (choices(asked, &path)) }
-            (work_filter::form(view, &path, &asked.values, &asked.kept()))
+            @match asked.act {
+                Act::Continue => (workflow_filter(asked, &path)),
+                _ => (work_filter::form(view, &path, &asked.values, &asked.kept())),
+            }
         }
     };
     Ok(Page::new(place, format!("{heading}?"), main).show(view).await)
+}
+
+/// The runs that only a forced action takes, and why.
+fn left_out(
+    view: &View,
+    asked: &Asked,
+    action: &BulkAction,
+    preview: &PreviewBulkActionResponse,
+) -> Markup {
+    let forced =
+        asked.pinned(action).without(&["force"]).with("force", "1").after(&asked.path(view));
+    html! {
+        @if preview.left_out_count > 0 {
+            div id="left-out" {
+                p { "This leaves out " (counted(preview.left_out_count, noun(action))) ". " a href=(forced) { "Include all" } }
+                ul {
+                    @for run in &preview.left_out_sample {
+                        li { span.id { (name::id(&run.id, 200)) } ": " (name::shown(&run.error, 300)) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn workflow_filter(asked: &Asked, path: &str) -> Markup {
+    let typed = Typed::from(asked.values.clone());
+    html! {
+        form.flow action=(path) {
+            (typed.text("query", "Filter", "As in the list of workflows. Empty: all."))
+            (typed.text("from-step", "From the step", "The last step with this name. Empty: the one that has failed."))
+            (typed.hidden(&["act", "force", "after", "before"]))
+            p { button.btn { "Show the effect" } }
+        }
+    }
 }
 
 fn examples(view: &View, action: &BulkAction, preview: &PreviewBulkActionResponse) -> Markup {
@@ -220,7 +266,8 @@ fn confirmation(
                 "It applies to " @if preview.count == 1 { "this one" } @else { "these " (number(preview.count)) }
                 ", and to no " (noun(action)) " that comes to match later. You can stop it halfway."
             }
-            @if asked.act == Act::Replay {
+            @if asked.act == Act::Replay && !action.from_failed_step {
+                p { a href=(asked.pinned(action).with("from", "failed").after(&asked.path(view))) { "Continue from the failed step instead" } }
                 (typed.text("step", "From the step", "The steps before it keep their results. Empty: all steps run again."))
             }
             (typed.text("reason", "Reason", "Optional. The audit log keeps it."))

@@ -90,8 +90,8 @@ pub(super) async fn rerun(view: View, mut typed: Typed) -> Response {
         namespace: view.namespace.clone(),
         function_run_id: view.part(3),
         from_step,
-        only_if_latest: false,
         request_id,
+        ..Default::default()
     };
     match typed.send(&view, request, Typed::refused).await {
         Some(new) => {

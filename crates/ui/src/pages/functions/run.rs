@@ -30,6 +30,7 @@ pub(super) async fn read(view: &View, id: &str) -> Result<FunctionRun, Failure> 
     let request = DescribeFunctionRunRequest {
         namespace: view.namespace.clone(),
         function_run_id: id.to_owned(),
+        includes_work_state: false,
     };
     Ok(view.call(request).await?.run.unwrap_or_default())
 }

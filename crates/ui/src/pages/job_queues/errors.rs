@@ -7,8 +7,8 @@ use proto::steadfast::jobs::v1::{ErrorGroup, Errors, ListErrors};
 use super::calls::{queue_address, queue_name, this_queue};
 use super::state::{moment, signed};
 use crate::kit::component::count::ago;
+use crate::kit::component::work_filter;
 use crate::kit::component::{name, work_type};
-use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number};
 use crate::pages::bulk_action::for_jobs;
@@ -55,7 +55,7 @@ impl ByError {
 
     fn row(&self, view: &View, group: &ErrorGroup) -> Markup {
         let (queue, form) = (queue_name(view), &group.form);
-        let these = Values::of([("state", "failed"), ("error", form)]);
+        let these = work_filter::of_group(form, false).with("state", "failed");
         html! {
             tr {
                 td.r { b { (number(signed(group.count))) } }

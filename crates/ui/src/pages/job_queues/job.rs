@@ -135,7 +135,7 @@ fn facts(view: &View, job: &Job) -> Markup {
     html! {
         dl.facts {
             (time("Added", Some(job.added_at))) (time("Due", job.due_at)) (time("Last started", job.started_at)) (time("Ended", job.finished_at))
-            (fact("Attempts finished", html! { (job.attempts_made) " of " (job.attempts.max(job.attempts_made).max(1)) }))
+            (fact("Attempts finished", html! { (job.attempts_made) " of " (job.attempts.max(job.attempts_made).max(1)) @if job.stalled_count > 0 { ", and " (job.stalled_count) " stalled" } }))
             @if let Some(backoff) = job.backoff.filter(|it| it.delay_ms > 0) {
                 (fact("Backoff", html! { (span_text(Duration::from_millis(backoff.delay_ms))) @if backoff.exponential { ", doubling" } }))
             }

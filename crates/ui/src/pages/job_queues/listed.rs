@@ -81,6 +81,7 @@ fn search_of(filter: &WorkFilter, state: Option<JobState>) -> Search {
         state: state.unwrap_or_default().into(),
         name: filter.name.clone(),
         error: filter.error.clone(),
+        is_exact_error: filter.is_exact_error,
         id_part: filter.id.clone(),
         after: millis(&filter.after),
         before: millis(&filter.before),

@@ -217,6 +217,10 @@ fn button(view: &View, target: &Target, action: &Action, class: &str) -> Markup 
                 if action.without_signals { point.with("without", "signals") } else { point };
             link(point.after(&target.page(view, ["reset"])), "Reset to that step…")
         }
+        ActionKind::ContinueWorkflow => {
+            let query = format!("WorkflowId = {}", quoted(&target.id));
+            link(crate::kit::component::bulk_link::for_workflows(view, &query), "Continue…")
+        }
         ActionKind::StartAgain => link(start_again(view, target, &action.value), "Start again…"),
         ActionKind::ChangeVersion => link(target.page(view, ["options"]), "Change version…"),
         ActionKind::RetryJob
@@ -225,9 +229,10 @@ fn button(view: &View, target: &Target, action: &Action, class: &str) -> Markup 
         | ActionKind::RetryFailedJobs
         | ActionKind::ResumeFunction
         | ActionKind::RerunFunction
+        | ActionKind::ContinueFunctionRun
         | ActionKind::CancelFunctionRun => {
             crate::kit::component::problem::action_button(view, action)
         }
-        ActionKind::Unspecified => html! {},
+        ActionKind::ExpectEvent | ActionKind::SetJobTimeout | ActionKind::Unspecified => html! {},
     }
 }

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::slice;
 use std::sync::{Arc, Mutex};
 
-use proto::steadfast::api::v1::{self as api, FunctionRun, FunctionRunStatus};
+use proto::steadfast::api::v1::{self as api, FunctionRun, FunctionRunStatus, WorkState};
 use tonic::Code;
 
 use self::app::App;
@@ -64,7 +64,7 @@ impl Functions {
 
     pub(super) async fn play(&self, mark: &str) -> Option<()> {
         let key = self.caller.one_of(&LIMITED_KEYS);
-        match self.caller.below(23) {
+        match self.caller.below(24) {
             0..4 => {
                 self.run(PLAIN, &[Plan::random(&self.caller, mark, key, 2)], &[COMPLETED]).await
             }
@@ -82,7 +82,7 @@ impl Functions {
                 self.run(PLAIN, &[Plan::new(mark, key, vec![Step::Ask, LONG_WAIT])], &[COMPLETED])
                     .await
             }
-            18 => self.replayed(mark).await,
+            18 | 21 => self.replayed(mark).await,
             19 => self.pause_within_period(mark).await,
             20 => self.backlog_of_singleton(mark).await,
             _ => self.rules.play(mark).await,
@@ -115,6 +115,7 @@ impl Functions {
             let request = api::DescribeFunctionRunRequest {
                 namespace: NAMESPACE.to_owned(),
                 function_run_id: id,
+                includes_work_state: false,
             };
             runs.extend(self.caller.must(&request.function_run_id, &request).await?.run);
         }
@@ -140,6 +141,7 @@ impl Functions {
         let request = api::DescribeFunctionRunRequest {
             namespace: NAMESPACE.to_owned(),
             function_run_id: events::await_outcome(caller, mark, &event_id).await?.run_id,
+            includes_work_state: false,
         };
         caller.must(mark, &request).await?;
         Some((event_id, request.function_run_id))
@@ -239,15 +241,32 @@ impl Functions {
         self.expect(&first, &ids, &[CANCELED]).await
     }
 
+    /// The operator cancels a run and its replays. In the end, its work is done once, withdrawn, or known to be undone.
     async fn replayed(&self, mark: &str) -> Option<()> {
-        let (event_id, run_id) = self.start_owner(mark).await?;
-        self.end_owner(mark, &event_id, &run_id).await?;
-        let request = api::CancelFunctionRunRequest {
-            namespace: NAMESPACE.to_owned(),
-            function_run_id: operator::replay_twice(&self.caller, mark, &run_id).await?,
-            ..Default::default()
+        let (caller, plans) = (&self.caller, [Plan::new(mark, mark, vec![LONG_WAIT])]);
+        let event_id = events::send(caller, LIMITED, &plans).await?.pop()?;
+        let mut runs = vec![events::await_outcome(caller, mark, &event_id).await?.run_id];
+        self.end_owner(mark, &event_id, &runs[0]).await?;
+        for _ in 0..caller.below(3) {
+            let request = api::CancelFunctionRunRequest {
+                namespace: NAMESPACE.to_owned(),
+                function_run_id: operator::replay_any(caller, mark, &runs).await?,
+                ..Default::default()
+            };
+            self.cancel(mark, &request).await?;
+            runs.push(request.function_run_id);
+        }
+        let (event, state) = match caller.below(4) {
+            0 => return operator::await_work(caller, mark, &runs, WorkState::Undone).await,
+            1 => (CANCEL, WorkState::Withdrawn),
+            _ => (REPLY, WorkState::Done),
         };
-        self.cancel(mark, &request).await
+        if event == REPLY || caller.percent(50) {
+            runs.push(operator::replay_any(caller, mark, &runs).await?);
+        }
+        events::send(caller, event, &plans).await?;
+        operator::await_work(caller, mark, &runs, state).await?;
+        operator::check_no_replay(caller, mark, &runs[0]).await
     }
 
     async fn pause_within_period(&self, mark: &str) -> Option<()> {

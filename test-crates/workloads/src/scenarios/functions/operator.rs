@@ -1,6 +1,6 @@
-//! An operator, who pauses, resumes and replays. The other scenarios expect the same fates as without a pause.
+//! An operator, who pauses, resumes, cancels and replays. The other scenarios expect the same fates as without a pause.
 
-use proto::steadfast::api::v1::{self as api, FunctionRun};
+use proto::steadfast::api::v1::{self as api, FunctionRun, WorkState};
 use tonic::Code;
 
 use super::events::{self, Fate};
@@ -36,15 +36,49 @@ pub(super) async fn resume(caller: &Caller) -> Option<()> {
     }
 }
 
-/// Two people replay a run at once. Returns the id of the only new run.
-pub(super) async fn replay_twice(caller: &Caller, mark: &str, run_id: &str) -> Option<String> {
-    let [one, other] = [(); 2].map(|()| api::RerunFunctionRequest {
+fn replay(caller: &Caller, run_id: &str) -> api::RerunFunctionRequest {
+    api::RerunFunctionRequest {
         namespace: NAMESPACE.to_owned(),
         function_run_id: run_id.to_owned(),
         request_id: caller.mark("replay"),
         only_if_latest: true,
         ..Default::default()
-    });
+    }
+}
+
+/// Waits until all runs of one event say that its work has this state.
+pub(super) async fn await_work(
+    caller: &Caller,
+    mark: &str,
+    runs: &[String],
+    state: WorkState,
+) -> Option<()> {
+    let mut backoff = caller.backoff();
+    for id in runs {
+        let request = api::DescribeFunctionRunRequest {
+            namespace: NAMESPACE.to_owned(),
+            function_run_id: id.clone(),
+            includes_work_state: true,
+        };
+        while caller.must(mark, &request).await?.work_state() != state {
+            backoff.wait().await;
+        }
+    }
+    Some(())
+}
+
+pub(super) async fn check_no_replay(caller: &Caller, mark: &str, run_id: &str) -> Option<()> {
+    match caller.call(mark, &replay(caller, run_id)).await {
+        Err(refusal) if refusal.code() == Code::AlreadyExists => Some(()),
+        answer => caller.fail(mark, format_args!("a needless replay has got {answer:?}")),
+    }
+}
+
+/// Two people each replay one of the canceled runs of an event, at once. Returns the id of the only new run.
+pub(super) async fn replay_any(caller: &Caller, mark: &str, runs: &[String]) -> Option<String> {
+    await_work(caller, mark, runs, WorkState::Undone).await?;
+    let [one, other] =
+        [(); 2].map(|()| replay(caller, &runs[caller.below(runs.len() as u64) as usize]));
     caller.count("replays");
     match tokio::join!(caller.call(mark, &one), caller.call(mark, &other)) {
         (Ok(new), Err(refusal)) | (Err(refusal), Ok(new))
@@ -75,6 +109,7 @@ pub(super) async fn check_skip(caller: &Caller, mark: &str, ids: &[String]) -> O
     let request = api::DescribeFunctionRunRequest {
         namespace: NAMESPACE.to_owned(),
         function_run_id: events::await_outcome(caller, mark, &ids[0]).await?.run_id,
+        includes_work_state: false,
     };
     let FunctionRun { create_time, close_time, .. } = caller.must(mark, &request).await?.run?;
     let (took, gap) = (millis(close_time).saturating_sub(millis(create_time)), second - first);

@@ -20,10 +20,12 @@ pub(super) fn check(
 ) {
     let mut found = BTreeMap::<String, Vec<Fate>>::new();
     let mut held = Vec::new();
-    let mut replayed = BTreeSet::new();
+    let mut done = BTreeSet::new();
     for run in runs {
+        let is_doubled = run.status() == FunctionRunStatus::Completed
+            && !done.insert((&run.function_id, &run.event_id));
+        caller.check(!is_doubled, &run.id, "the work of its event was done twice");
         if !run.rerun_of.is_empty() {
-            caller.check(replayed.insert(&run.rerun_of), &run.rerun_of, "it was replayed twice");
             continue;
         }
         let events: Vec<Event> = serde_json::from_str(&run.events_json).unwrap_or_default();

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::pause::{pause, resume};
 use super::world::{DAY, World, story};
+use crate::events::event_bus::kept_steps::Beginning;
 use crate::events::event_bus::keys::Table;
 use crate::events::event_bus::{Request, Rerun, cron_list};
 use crate::values::formats::event_bus::Head;
@@ -58,7 +59,7 @@ fn run_now(world: &mut World, request_id: &str) -> Option<String> {
 fn a_rerun_ends_a_failure_but_neither_a_deploy_nor_the_run_of_an_event_does() {
     story(&timing_out(), |world| {
         is_at(world, 70, Failing, "60 TimedOut");
-        let rerun = Rerun::new(world.runs("f").remove(0), "", String::new()).unwrap();
+        let rerun = Rerun::new(&world.runs("f")[0], Beginning::Start, String::new()).unwrap();
         world.register(&every_minute(json!({})));
         world.send("f", 1, "");
         world.crash_until(75);

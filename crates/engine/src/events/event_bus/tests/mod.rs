@@ -17,4 +17,5 @@ mod runs;
 mod script;
 mod timeline;
 mod waits;
+mod work;
 mod world;

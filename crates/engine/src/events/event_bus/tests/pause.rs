@@ -4,6 +4,7 @@ use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed, Running}
 use serde_json::{Value, json};
 
 use super::world::{DAY, World, story};
+use crate::events::event_bus::kept_steps::Beginning;
 use crate::events::event_bus::{Request, Rerun};
 use crate::tests::random::Random;
 
@@ -187,7 +188,7 @@ fn singleton(mode: &str) -> Value {
 
 /// Returns whether the rerun has started.
 fn rerun_first(world: &mut World) -> bool {
-    let rerun = Rerun::new(world.runs("f").remove(0), "", String::new()).unwrap();
+    let rerun = Rerun::new(&world.runs("f")[0], Beginning::Start, String::new()).unwrap();
     !world.ask(Request::Rerun(Box::new(rerun))).ids.is_empty()
 }
 

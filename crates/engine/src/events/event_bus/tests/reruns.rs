@@ -4,15 +4,18 @@ use proto::steadfast::api::v1::{FunctionRun, FunctionRunStatus as Status};
 use serde_json::json;
 
 use super::world::{DAY, World, story};
+use crate::events::event_bus::kept_steps::Beginning;
 use crate::events::event_bus::{Request, Rerun};
 
 fn rerun(world: &mut World, run: &FunctionRun, from_step: &str, request_id: &str) -> String {
-    let rerun = Rerun::new(run.clone(), from_step, request_id.to_owned()).unwrap();
+    let beginning =
+        if from_step.is_empty() { Beginning::Start } else { Beginning::Step(from_step) };
+    let rerun = Rerun::new(run, beginning, request_id.to_owned()).unwrap();
     world.ask(Request::Rerun(Box::new(rerun))).ids.remove(0)
 }
 
 #[test]
-fn a_rerun_keeps_the_steps_that_had_ended_before_and_a_repeat_starts_none() {
+fn a_rerun_keeps_the_steps_that_cannot_depend_on_its_step_and_a_repeat_starts_none() {
     let program = json!([{"id": "a", "returns": "first"}, [{"id": "b", "takes": 1}, {"id": "c", "takes": 2}], {"id": "d"}]);
     story(&json!({"id": "f", "program": program}), |world| {
         world.send("f", 1, "");
@@ -24,15 +27,18 @@ fn a_rerun_keeps_the_steps_that_had_ended_before_and_a_repeat_starts_none() {
         world.crash_until(20);
         assert_eq!(rerun(world, &run, "c", "once"), new);
         world.until(40 * DAY);
-        world.has_run(&["b(1) at 10", "c(1) at 10", "d(1) at 12"]);
+        world.has_run(&["c(1) at 10", "d(1) at 12"]);
         let new = world.state(&new).describe();
         assert_eq!((&new.output_json, &new.rerun_of), (&run.output_json, &run.id));
         assert_eq!(
             Vec::from_iter(new.steps.iter().map(|step| step.is_kept)),
-            [true, false, false, false]
+            [true, true, false, false]
         );
         assert!(
-            Rerun::new(run, "e", String::new()).unwrap_err().to_string().contains(r#"no step "e""#)
+            Rerun::new(&run, Beginning::Step("e"), String::new())
+                .unwrap_err()
+                .to_string()
+                .contains(r#"no step "e""#)
         );
         world.is_clean();
     });
@@ -43,10 +49,11 @@ fn a_replay_takes_only_the_latest_run_of_a_lineage_for_as_long_as_the_others_exi
     story(&json!({"id": "f"}), |world| {
         let replay = |world: &mut World, id: &str, request_id: &str| {
             let mut rerun =
-                Rerun::new(world.state(id).describe(), "", request_id.to_owned()).unwrap();
+                Rerun::new(&world.state(id).describe(), Beginning::Start, request_id.to_owned())
+                    .unwrap();
             rerun.only_if_latest = true;
             let mut response = world.ask(Request::Rerun(Box::new(rerun)));
-            response.ids.pop().ok_or_else(|| response.later_run.unwrap())
+            response.ids.pop().ok_or_else(|| response.work.unwrap().run_id)
         };
         world.send("f", 1, "");
         let first = world.runs("f").remove(0);
@@ -74,8 +81,8 @@ fn of_two_replays_that_race_for_a_parent_and_its_child_only_the_first_starts() {
             world.send("parent", 0, "");
             world.until(3600);
             let [parent, child] = ["parent", "f"].map(|id| world.runs(id).remove(0));
-            let mut replays =
-                [&parent, &child].map(|run| Rerun::new(run.clone(), "", String::new()).unwrap());
+            let mut replays = [&parent, &child]
+                .map(|run| Rerun::new(run, Beginning::Start, String::new()).unwrap());
             replays[0].supersede(&parent.steps[0], &child);
             let started = order.map(|index| {
                 replays[index].only_if_latest = true;
@@ -90,7 +97,7 @@ fn of_two_replays_that_race_for_a_parent_and_its_child_only_the_first_starts() {
 
 /// Whether it has started a run.
 fn is_replayed(world: &mut World, run: &FunctionRun) -> bool {
-    let mut rerun = Rerun::new(run.clone(), "", String::new()).unwrap();
+    let mut rerun = Rerun::new(run, Beginning::Start, String::new()).unwrap();
     rerun.only_if_latest = true;
     !world.ask(Request::Rerun(Box::new(rerun))).ids.is_empty()
 }
@@ -162,7 +169,7 @@ fn a_failed_invocation_does_not_use_up_the_limit_of_the_one_that_repeats_it() {
                 world.send("parent", 0, "");
                 world.until(10);
                 let [parent, child] = ["parent", "f"].map(|id| world.runs(id).remove(0));
-                let mut again = Rerun::new(parent.clone(), "", String::new()).unwrap();
+                let mut again = Rerun::new(&parent, Beginning::Start, String::new()).unwrap();
                 again.supersede(&parent.steps[0], &child);
                 for end in [20, 40 * DAY] {
                     world.ask(Request::Rerun(Box::new(again.clone())));

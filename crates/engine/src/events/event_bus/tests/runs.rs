@@ -5,6 +5,7 @@ use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed, Failed, 
 use serde_json::{Value, json};
 
 use super::world::{DAY, World, story};
+use crate::events::event_bus::kept_steps::Beginning;
 use crate::events::event_bus::{Request, Rerun};
 use crate::events::function_run::Input;
 use crate::events::function_run::answer::{Operation, Outcome};
@@ -220,7 +221,7 @@ fn a_cancellation_ends_the_runs_that_match_and_a_rerun_begins_anew() {
         world.until(2);
         assert_eq!(world.statuses("f"), [[Canceled; 7].as_slice(), &[Running]].concat());
         world.ask(Request::Rerun(Box::new(
-            Rerun::new(world.runs("f").remove(0), "", String::new()).unwrap(),
+            Rerun::new(&world.runs("f")[0], Beginning::Start, String::new()).unwrap(),
         )));
         world.until(40 * DAY);
         assert_eq!(world.statuses("f").iter().filter(|status| **status == Completed).count(), 2);

@@ -515,7 +515,8 @@ impl World {
     /// Whether the bus has forgotten everything. The paths of an event's name may stay.
     #[track_caller]
     pub(super) fn is_clean(&self) {
-        let may_stay = |key: &[u8]| Table::Head.has(key) || Table::Paths.has(key);
+        let may_stay =
+            |key: &[u8]| [Table::Head, Table::Paths, Table::Awaited].iter().any(|it| it.has(key));
         let rows = self
             .stored
             .keys()

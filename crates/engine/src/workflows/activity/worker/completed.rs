@@ -29,6 +29,7 @@ pub(in crate::workflows::activity) fn complete(
         return Ok(Reply::Done);
     }
     step.observe_last_attempt(AttemptEnd::Completed);
+    step.observe_worker(&identity, true);
     step.close(Closed {
         status: ActivityExecutionStatus::Completed as i32,
         result,

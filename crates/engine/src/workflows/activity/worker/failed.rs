@@ -26,6 +26,13 @@ pub(in crate::workflows::activity) fn fail(
     if failed.failure.as_ref().map_or(0, Message::encoded_len) > limit {
         failed.failure = failed.failure.map(|failure| too_large(failure, limit / 2, true));
     }
+    if failed
+        .failure
+        .as_ref()
+        .is_some_and(|it| sdk_failures::said::is_unknown_activity(&it.message))
+    {
+        step.observe_worker(&failed.identity, false);
+    }
     record(step, failed);
     Ok(Reply::ActivityTaskFailed)
 }

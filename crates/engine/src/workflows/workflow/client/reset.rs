@@ -23,7 +23,7 @@ use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
 use uuid::Uuid;
 
 use super::activity_selection::offer_if_ready;
-use super::reset_reapply::{Excluded, answered_operation, is_taken_over, reapply};
+use super::reset_reapply::{Excluded, answered_operation, is_taken_over, keep_results, reapply};
 use super::{terminate, update_workflow_options};
 use crate::Env;
 use crate::machine::failure::SERVER_IDENTITY;
@@ -43,6 +43,7 @@ use crate::workflows::workflow::{canceled_action, started_task, taken_requests};
 
 /// Who terminates a run to make room for its reset (docs/reference/behaviour.md#reset).
 const RESETTER: &str = "history-resetter";
+pub const HAS_LATER_RUN: &str = "The workflow has a later run.";
 /// How many replaced runs the new run names.
 const REPLACED_MAX: usize = 8;
 
@@ -61,6 +62,9 @@ pub struct ResetInput {
     pub waiting: Vec<HistoryEvent>,
     /// The signal that tells the readers of Workflow Streams which work runs again.
     pub stream_marks: Option<Box<Attributes>>,
+    /// It is a [continuation](crate::workflows::continuation). Its cut may be at any event, and the activities that are pending there
+    /// keep the results that they got later.
+    pub is_continuation: bool,
 }
 
 /// What a reset does. All of it is committed together.
@@ -85,6 +89,9 @@ pub fn reset(
 ) -> Result<ResetOutcome, Rejection> {
     let request = &input.request;
     let (reason, request_id) = (request.reason.clone(), request.request_id.clone());
+    if input.is_continuation && current.is_some_and(|run| run.run_id != base.run_id) {
+        return Err(Rejection::FailedPrecondition(HAS_LATER_RUN.to_owned()));
+    }
     let new_run = open(base, current, input, now, env)?;
     let mark = |reset_to| {
         let chain = base.first_execution_run_id().to_owned();
@@ -105,7 +112,15 @@ fn open(
     now: &mut Now,
     env: Env<'_>,
 ) -> Result<NewRun, Rejection> {
-    let ResetInput { request, base: records, inputs, successors, waiting, stream_marks } = input;
+    let ResetInput {
+        request,
+        base: records,
+        inputs,
+        successors,
+        waiting,
+        stream_marks,
+        is_continuation,
+    } = input;
     let finish = request.workflow_task_finish_event_id;
     if finish <= 1 || finish > last_visible(base) {
         return Err(Rejection::invalid(
@@ -117,14 +132,20 @@ fn open(
     let run_id = now.run_id();
     let cut = |time| copy(&records, finish - 1, created(base, current, run_id, &request, time));
     let mut copy = cut(now.time)?;
+    if !copy.is_at_boundary && !is_continuation {
+        return Err(Rejection::invalid(format!(
+            "StateRebuilder unable to Rebuild mutable state to event ID: {}, version: 0, this event must be at the boundary",
+            finish - 1
+        )));
+    }
     let mut state = fold(base, run_id, &copy.copied)?;
     if !state.ahead().is_zero() {
         // The new run begins in its own time, which its first events tell.
         copy = cut(state.own_time(now.time))?;
         state = fold(base, run_id, &copy.copied)?;
     }
-    let Copy { copied, tail, task_started } = copy;
-    if state.core.workflow_task.is_none() {
+    let Copy { copied, tail, task_started, .. } = copy;
+    if state.core.workflow_task.is_none() && !is_continuation {
         return Err(Rejection::invalid(format!(
             "Can only reset workflow to event ID in range [WorkflowTaskScheduled +1, WorkflowTaskStarted + 1]: {finish}"
         )));
@@ -134,7 +155,11 @@ fn open(
     }
     let mut step = Step::begin(&mut state, now, env);
     step.send_all_messages();
+    step.ensure_workflow_task();
     fail_task(&mut step, task_started, &request.reason, base.run_id);
+    if is_continuation {
+        keep_results(&mut step, tail.iter().chain(base.buffered_events()));
+    }
     take_over_pending(&mut step);
     if !excluded.everything {
         // A closed run buffers what it still hears of its Nexus operations.
@@ -321,10 +346,12 @@ struct Copy {
     tail: Vec<HistoryEvent>,
     /// The last copied event is the start of a workflow task.
     task_started: bool,
+    /// The cut is where a record ends, or behind the start of a workflow task, which has a record of its own where tasks are written
+    /// when they start.
+    is_at_boundary: bool,
 }
 
-/// Cuts a journal behind an event. The cut is where a record ends, or behind the start of a workflow task, which
-/// has a record of its own where tasks are written when they start.
+/// Cuts a journal behind an event.
 fn copy(records: &[Record], up_to: EventId, created: Created) -> Result<Copy, Rejection> {
     let mut copied = Vec::new();
     let mut tail = Vec::new();
@@ -359,17 +386,12 @@ fn copy(records: &[Record], up_to: EventId, created: Created) -> Result<Copy, Re
         });
         copied.push(Record { stored, ..Record::new(history, Vec::new(), record.time) });
     }
-    if !at_boundary {
-        return Err(Rejection::invalid(format!(
-            "StateRebuilder unable to Rebuild mutable state to event ID: {up_to}, version: 0, this event must be at the boundary"
-        )));
-    }
     if let Some(first) = copied.first_mut() {
         let changes = vec![Change { position: 0, kind: Some(ChangeKind::Created(created)) }];
         let stored = first.stored.take();
         *first = Record { stored, ..Record::new(first.history.clone(), changes, first.time) };
     }
-    Ok(Copy { copied, tail, task_started })
+    Ok(Copy { copied, tail, task_started, is_at_boundary: at_boundary })
 }
 
 fn decode(history: &Bytes) -> Result<Vec<HistoryEvent>, Rejection> {

@@ -1,6 +1,8 @@
 //! What happened after the point of a reset and is not to be lost: signals, updates, changes of options, results of
 //! children and of Nexus operations (docs/reference/behaviour.md#reset). Cancel requests and closes are not taken over.
 
+use std::collections::BTreeMap;
+
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes as A;
 
@@ -76,6 +78,32 @@ pub(super) fn reapply(
         };
         if let Some(attributes) = again {
             step.write_with(attributes, extras);
+        }
+    }
+}
+
+/// Completes the pending activities that have completed among these later events.
+pub(super) fn keep_results<'e>(
+    step: &mut Step<'_>,
+    events: impl Iterator<Item = &'e HistoryEvent>,
+) {
+    let mut starts = BTreeMap::new();
+    for attributes in events.filter_map(|event| event.attributes.as_ref()) {
+        match attributes {
+            A::ActivityTaskStartedEventAttributes(a) => {
+                starts.insert(a.scheduled_event_id, attributes);
+            }
+            A::ActivityTaskCompletedEventAttributes(a)
+                if step.state.activities.get(&a.scheduled_event_id).is_some() =>
+            {
+                let mut completed = a.clone();
+                if let Some(started) = starts.remove(&a.scheduled_event_id) {
+                    step.write(started.clone());
+                    completed.started_event_id = step.state.last_event_id();
+                }
+                step.write(A::ActivityTaskCompletedEventAttributes(completed));
+            }
+            _ => {}
         }
     }
 }

@@ -7,6 +7,7 @@ use crate::explain;
 use crate::explain::Workflow;
 use crate::tests::why::{context, queue, shown};
 use crate::tests::words::Words;
+use crate::workflows::continuation::Steps;
 
 impl Script {
     /// `why wf=W activity=A`, and the words of [`crate::tests::why`].
@@ -27,6 +28,11 @@ impl Script {
         context.recent = explain::Recent::read(&self.world.runs[run].audit.history);
         if context.recent.has_steps() {
             context.contents = explain::Contents::read(&self.world.runs[run].audit.history);
+        }
+        if workflow.may_be_continued() {
+            let mut steps = Steps::default();
+            self.world.runs[run].audit.history.iter().for_each(|event| steps.add(event.clone()));
+            context.continuable = steps.plan("").map(explain::Continuable::By).unwrap_or_default();
         }
         for (initiated, id) in workflow.awaited("default") {
             let Some(child) = self.world.current(id) else { continue };

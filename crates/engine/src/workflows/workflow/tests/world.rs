@@ -359,6 +359,7 @@ impl World {
             inputs: Vec::new(),
             waiting,
             stream_marks: None,
+            is_continuation: false,
             request: Box::new(request),
         };
         let env = Env {

@@ -31,6 +31,7 @@ pub(crate) fn complete(
         return Ok(Reply::Done);
     }
     step.observe_last_attempt(id, AttemptEnd::Completed);
+    step.observe_worker(id, &identity, true);
     ensure_started(step, id, &identity);
     let started_event_id = activity_task::record_started(step, id, worker_version);
     activity_task::record_close(

@@ -38,6 +38,13 @@ pub(crate) fn fail(
     if failed.failure.as_ref().map_or(0, Message::encoded_len) > limit {
         failed.failure = failed.failure.map(|failure| too_large(failure, limit / 2, true));
     }
+    if failed
+        .failure
+        .as_ref()
+        .is_some_and(|it| sdk_failures::said::is_unknown_activity(&it.message))
+    {
+        step.observe_worker(id, &failed.identity, false);
+    }
     record(step, id, failed);
     Ok(Reply::ActivityTaskFailed)
 }

@@ -149,6 +149,37 @@ impl Shards {
         }
     }
 
+    /// Visits each queue of a namespace once, in no order, however many there are.
+    ///
+    /// # Errors
+    /// The store is unavailable.
+    pub async fn visit_job_queues(
+        &self,
+        namespace: &Arc<Namespace>,
+        now: Timestamp,
+        mut visit: impl FnMut(Queue),
+    ) -> Result<(), CallError> {
+        const AT_A_TIME: usize = 8;
+        let sets = self.queue_sets(namespace.id).await?;
+        let mut unread = Vec::from_iter(sets.into_iter().map(|set| (set, None)));
+        let read = |(set, cursor): (Arc<str>, Option<String>)| async move {
+            let list = Operation {
+                kind: Some(operation::Kind::Queues(ListPage { cursor })),
+                ..Operation::default()
+            };
+            (self.read_jobs(namespace, &set, &list, now).await, set)
+        };
+        while !unread.is_empty() {
+            let mut pages = stream::iter(std::mem::take(&mut unread)).map(read).buffered(AT_A_TIME);
+            while let Some((page, set)) = pages.next().await {
+                let Some(outcome::Kind::Queues(page)) = page?.kind else { continue };
+                page.queues.into_iter().for_each(&mut visit);
+                unread.extend(page.cursor.map(|cursor| (set, Some(cursor))));
+            }
+        }
+        Ok(())
+    }
+
     /// The ids of all sets of a namespace.
     ///
     /// # Errors

@@ -9,7 +9,7 @@ use crate::kit::view::View;
 use crate::kit::words::counted;
 use axum::response::Response;
 use maud::{Markup, html};
-use proto::steadfast::api::v1::Condition;
+use proto::steadfast::api::v1::{Condition, PreviewContinuationRequest};
 use proto::temporal::api::enums::v1::{EventType, ResetReapplyExcludeType as Exclude};
 use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
 
@@ -113,7 +113,9 @@ pub(super) async fn show(view: View, target: Target, typed: Typed) -> Result<Res
             }
         }
     };
+    let risk = risk(view, target).await;
     let effect = html! {
+        @if !risk.is_empty() { p.note.is-bad id="risk" { b { "It may be safer to start again. " } (risk) } }
         p.note {
             "A new run starts with everything that happened before the point you choose, and continues from there. "
             @if workflow.close.is_some() { "The old run is left as it is." } @else {
@@ -162,6 +164,17 @@ pub(super) async fn show(view: View, target: Target, typed: Typed) -> Result<Res
         }
     };
     Ok(page(view, Some(target), "Continue from where?", &effect, &typed, &form).await)
+}
+
+/// What speaks against a continuation from the failed step. Empty for a run that has not failed.
+async fn risk(view: &View, target: &Target) -> String {
+    let request = PreviewContinuationRequest {
+        namespace: view.namespace.clone(),
+        workflow_id: target.id.clone(),
+        run_id: target.run_id.clone(),
+        ..Default::default()
+    };
+    view.call(request).await.ok().and_then(|it| it.continuation).unwrap_or_default().risk
 }
 
 fn radio(event_id: i64, chosen: i64, name: &str) -> Markup {

@@ -1,0 +1,225 @@
+//! Where a continuation cuts the history, what then runs again, and whether that is safe.
+
+use proto::steadfast::api::v1::RepeatedStep;
+use proto::temporal::api::failure::v1::Failure;
+use proto::temporal::api::failure::v1::failure::FailureInfo;
+use proto::temporal::api::history::v1::history_event::Attributes;
+use sdk_failures::failure;
+use sdk_failures::small::FailedCall;
+
+use super::steps::{Kind, Outcome, Step, Steps};
+use crate::values::ids::EventId;
+use crate::values::rejection::Rejection;
+
+/// How many names of steps a list has.
+const NAMES_MAX: usize = 20;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cut {
+    /// The workflow task with this end runs again, and the code begins its steps anew.
+    BeforeTask(EventId),
+    /// The new run has the events up to this one, and the activities that are pending there run again.
+    AfterEvent(EventId),
+}
+
+impl Cut {
+    /// The first event that the new run does not copy.
+    pub fn end(self) -> EventId {
+        match self {
+            Self::BeforeTask(completed) => completed,
+            Self::AfterEvent(last) => last + 1,
+        }
+    }
+}
+
+/// Why only `force` continues a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Risk {
+    /// These steps began after the failure.
+    LaterWork(Vec<String>),
+    /// These steps have succeeded, and the new run cannot keep their results.
+    Repeats(Vec<String>),
+    /// The parent with this id has got the failure.
+    Parent(String),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Plan {
+    pub cut: Cut,
+    /// The step from which the new run goes on. Empty if that is after the last one.
+    pub step: String,
+    pub repeated: Vec<RepeatedStep>,
+    pub risk: Option<Risk>,
+    /// The first event of `step`, if an ordinary reset to before that does the same.
+    pub reset_before: Option<EventId>,
+    /// Whether a child runs again, with all its own steps.
+    pub repeats_child: bool,
+    /// Whether a step of the small SDK runs again.
+    pub repeats_inline: bool,
+}
+
+/// Counts steps in a list of their names.
+pub fn add_repeated(all: &mut Vec<RepeatedStep>, more: RepeatedStep) {
+    if let Some(known) = all.iter_mut().find(|known| known.name == more.name) {
+        known.count += more.count;
+        known.succeeded_count += more.succeeded_count;
+    } else if all.len() < NAMES_MAX {
+        all.push(more);
+    }
+}
+
+fn counted<'s>(steps: impl Iterator<Item = &'s Step>) -> Vec<RepeatedStep> {
+    steps.fold(Vec::new(), |mut all, step| {
+        let (name, succeeded_count) = (text::cut(&step.name, 100), step.has_succeeded().into());
+        add_repeated(&mut all, RepeatedStep { name, count: 1, succeeded_count });
+        all
+    })
+}
+
+fn names<'s>(steps: impl Iterator<Item = &'s Step>) -> Vec<String> {
+    counted(steps).into_iter().map(|step| step.name).collect()
+}
+
+impl Step {
+    fn has_succeeded(&self) -> bool {
+        self.outcome == Outcome::Succeeded
+    }
+
+    fn is_named(&self, name: &str) -> bool {
+        self.name == name || self.id == name
+    }
+
+    /// Of the steps that are pending at a cut, the new run gets the results of activities, and all news of other executions.
+    fn runs_again(&self, cut: Cut) -> bool {
+        let is_cut = self.last >= cut.end();
+        self.first >= cut.end()
+            || is_cut
+                && (self.kind == Kind::Inline
+                    || self.kind == Kind::Activity && !self.has_succeeded())
+    }
+}
+
+impl Steps {
+    /// `from_step` is the name of a step, or empty for the one that has failed.
+    ///
+    /// # Errors
+    /// The run has no such step, or has not failed, timed out or been terminated.
+    pub fn plan(&self, from_step: &str) -> Result<Plan, Rejection> {
+        let failed = self.failed_steps()?;
+        let (cut, step) = match from_step {
+            "" => self.cut_for(&failed),
+            name => self.named(name).map(|step| (Cut::BeforeTask(step.task), Some(step)))?,
+        };
+        let again = || self.all.iter().filter(|step| step.runs_again(cut));
+        let is_later = |step: &&Step| failed.iter().any(|failed| step.follows(failed));
+        let later = names(self.all.iter().filter(is_later));
+        let repeats = names(again().filter(|step| step.has_succeeded() && from_step.is_empty()));
+        let risk = match (later.is_empty(), repeats.is_empty()) {
+            (false, _) => Some(Risk::LaterWork(later)),
+            (true, false) => Some(Risk::Repeats(repeats)),
+            (true, true) => None,
+        };
+        let is_reset = |step: &&Step| cut == Cut::BeforeTask(step.task) && self.is_plain(step.task);
+        Ok(Plan {
+            cut,
+            step: step.map(|step| step.name.clone()).unwrap_or_default(),
+            repeated: counted(again()),
+            risk,
+            reset_before: step.filter(is_reset).map(|step| step.first),
+            repeats_child: again().any(|step| !step.id.is_empty()),
+            repeats_inline: again().any(|step| step.kind == Kind::Inline),
+        })
+    }
+
+    fn close(&self) -> Option<&Attributes> {
+        self.last_event.as_ref()?.attributes.as_ref()
+    }
+
+    /// The step whose failure has ended the run, and those that have failed beside it. Empty if the run was stopped from outside.
+    fn failed_steps(&self) -> Result<Vec<&Step>, Rejection> {
+        let failure = match self.close() {
+            Some(Attributes::WorkflowExecutionFailedEventAttributes(a)) => a.failure.as_ref(),
+            Some(
+                Attributes::WorkflowExecutionTimedOutEventAttributes(_)
+                | Attributes::WorkflowExecutionTerminatedEventAttributes(_),
+            ) => return Ok(Vec::new()),
+            _ => {
+                let text =
+                    "Only a run that has failed, timed out or was terminated can be continued.";
+                return Err(Rejection::FailedPrecondition(text.to_owned()));
+            }
+        };
+        let failed = || self.all.iter().filter(|step| step.outcome == Outcome::Failed);
+        let link = failure.and_then(failure::step);
+        let named = link.and_then(|link| failed().rfind(|step| is_in(link, step)));
+        let Some(cause) = named.or(failed().max_by_key(|step| step.last)) else {
+            return Ok(Vec::new());
+        };
+        Ok(failed().filter(|step| !step.follows(cause) && !cause.follows(step)).collect())
+    }
+
+    /// Whether an ordinary reset to this task repeats no step that has succeeded.
+    fn is_plain(&self, task: EventId) -> bool {
+        let is_heard =
+            |step: &Step| step.first < task && matches!(step.kind, Kind::Child | Kind::Elsewhere);
+        !self.all.iter().any(|step| step.has_succeeded() && step.last > task && !is_heard(step))
+    }
+
+    /// The earliest cut lets changed code begin the failed steps in another way. A later one keeps what has succeeded beside them.
+    fn cut_for<'s>(&'s self, failed: &[&'s Step]) -> (Cut, Option<&'s Step>) {
+        let failed_at = failed.iter().map(|step| step.last).min().unwrap_or(EventId::MAX);
+        let is_unfinished = |step: &&Step| {
+            step.first < failed_at && step.last >= failed_at && !step.has_succeeded()
+        };
+        let unfinished = || self.all.iter().filter(is_unfinished);
+        // Only the code can begin these again.
+        let is_lost = |step: &&Step| match step.kind {
+            Kind::Activity => false,
+            Kind::Child => true,
+            _ => step.outcome != Outcome::Open,
+        };
+        let lost = unfinished()
+            .chain(failed.iter().copied())
+            .filter(is_lost)
+            .min_by_key(|step| step.first);
+        let first = failed.iter().copied().chain(lost).min_by_key(|step| step.first);
+        let task = self.tasks.iter().rfind(|task| task.completed < failed_at);
+        let is_of_code =
+            matches!(self.close(), Some(Attributes::WorkflowExecutionFailedEventAttributes(_)));
+        let cut = match (first, lost, task) {
+            (Some(first), ..) if self.is_plain(first.task) => Cut::BeforeTask(first.task),
+            (_, Some(lost), _) => Cut::BeforeTask(lost.task),
+            (None, _, Some(task)) if is_of_code => Cut::BeforeTask(task.completed),
+            (.., task) => Cut::AfterEvent(task.map_or(1, |task| task.settled)),
+        };
+        (cut, first.or(unfinished().find(|step| step.runs_again(cut))))
+    }
+
+    fn named(&self, name: &str) -> Result<&Step, Rejection> {
+        self.all.iter().rfind(|step| step.is_named(name)).ok_or_else(|| {
+            let known = match names(self.all.iter()).join(", ") {
+                all if all.is_empty() => "It has no steps".to_owned(),
+                all => format!("Its steps are {}", text::cut(&all, 400)),
+            };
+            Rejection::invalid(format!("The run has no step {:?}. {known}.", text::cut(name, 100)))
+        })
+    }
+}
+
+/// Whether the link of a failure is about this step.
+fn is_in(link: &Failure, step: &Step) -> bool {
+    match &link.failure_info {
+        Some(FailureInfo::ActivityFailureInfo(it)) if step.kind == Kind::LocalActivity => {
+            it.scheduled_event_id == 0
+                && it.activity_type.as_ref().is_some_and(|it| it.name == step.name)
+        }
+        Some(FailureInfo::ActivityFailureInfo(it)) => it.scheduled_event_id == step.first,
+        Some(FailureInfo::ChildWorkflowExecutionFailureInfo(it)) => {
+            it.initiated_event_id == step.first
+        }
+        Some(FailureInfo::NexusOperationExecutionFailureInfo(it)) => {
+            it.scheduled_event_id == step.first
+        }
+        _ => FailedCall::read(link).is_some_and(|call| step.is_named(&call.name)),
+    }
+}
