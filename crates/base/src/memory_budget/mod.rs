@@ -1,6 +1,6 @@
 //! The one budget for all memory that grows with load or data (docs/internals/memory.md).
 //!
-//! Something may begin while the bytes in use are below its [mark](need::mark). The bytes of its own namespace count twice, so
+//! Something may begin while the bytes in use are below its [mark]. The bytes of its own namespace count twice, so
 //! a namespace leaves as much as it takes. Except for new work, each kind of thing also has a reserve, so no kind can wait for
 //! ever behind another.
 
