@@ -30,6 +30,19 @@ impl Addresses {
     }
 }
 
+/// The answer of another `port` to a client of the HTTP port. It has the form of a refusal of the job protocol, and a status for which
+/// Inngest's SDKs show the body.
+pub fn misdirected(port: &str, addresses: &Addresses) -> http::Response<String> {
+    let message =
+        format!("This is Steadfast's {port}, and not its HTTP port. {}", addresses.of_ports());
+    let body = serde_json::json!({ "code": "wrong-port", "message": message });
+    let mut response = http::Response::new(body.to_string());
+    *response.status_mut() = http::StatusCode::MISDIRECTED_REQUEST;
+    let json = http::HeaderValue::from_static("application/json");
+    response.headers_mut().insert(http::header::CONTENT_TYPE, json);
+    response
+}
+
 /// The first bytes of a connection. None if the server stops before they come.
 async fn first_bytes(stream: &mut Stream, stopping: &mut watch::Receiver<bool>) -> Vec<u8> {
     tokio::select! {
@@ -50,17 +63,8 @@ pub(crate) async fn refuse_http(
         return Some(stream);
     }
     if !first.is_empty() {
-        let message = format!(
-            "This is Steadfast's gRPC port, and not its HTTP port. {}",
-            addresses.of_ports()
-        );
-        // The form of a refusal of the job protocol.
-        let body = serde_json::json!({ "code": "wrong-port", "message": message }).to_string();
-        let answer = service_fn(|_| {
-            let response =
-                http::Response::builder().status(400).header("content-type", "application/json");
-            std::future::ready(response.body(body.clone()))
-        });
+        let refusal = misdirected("gRPC port", addresses);
+        let answer = service_fn(|_| std::future::ready(Ok::<_, Infallible>(refusal.clone())));
         let mut builder = hyper::server::conn::http1::Builder::new();
         let _ = timeout(
             OPEN_FOR,

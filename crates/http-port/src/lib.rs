@@ -24,7 +24,7 @@ mod web_socket;
 
 use std::sync::Arc;
 
-use api::wrong_port::refuse_grpc;
+use api::wrong_port::{misdirected, refuse_grpc};
 use api::{Caller, Frontend, METRICS};
 use axum::body::Body;
 use axum::extract::State;
@@ -186,7 +186,8 @@ fn router(
     let for_allowed_hosts = match &kind {
         PortKind::Metrics => Router::new(),
         PortKind::Pages(options) => {
-            documents_and_nexus().merge(pages::router(frontend.clone(), options.clone()))
+            let pages = pages::router(frontend.clone(), options.clone());
+            documents_and_nexus().merge(misdirected_clients(&frontend)).merge(pages)
         }
         PortKind::Api => documents_and_nexus()
             .route(
@@ -222,6 +223,14 @@ fn router(
         PortKind::Api => guarded.merge(streams::router(frontend, callers)),
         PortKind::Metrics => guarded,
     }
+}
+
+/// The first requests of BullMQ and of Inngest's SDKs, on the port of the web UI.
+fn misdirected_clients(frontend: &Frontend) -> Router {
+    let refusal = misdirected("port for the web UI", &frontend.addresses);
+    let refuse = axum::routing::any(move || std::future::ready(refusal.clone()));
+    let paths = ["/jobs/v1/{*rest}", "/e/{key}", "/fn/register", "/v0/connect/start"];
+    paths.into_iter().fold(Router::new(), |router, path| router.route(path, refuse.clone()))
 }
 
 /// A worker of Connect leaves a silent node after 2 to 3 seconds, with a request that has no time limit. Node.js must have closed its idle
