@@ -31,7 +31,7 @@ SITUATIONS = [
     ("run down", "STUCK", r"^The server cannot reach the app down"),
     ("run also down", "STUCK", r"^The server cannot reach the app down"),
     ("run worker", "STUCK", r"^The server cannot reach the app worker: no worker that has this function is connected"),
-    ("run proxied", "RETRYING", r"^The function has failed 1 time: .*502"),
+    ("run proxied", "STUCK", r"^The server cannot reach the app proxied: .*502"),
     ("run removed", "WAITING", r"^No app has the function removed-sleeper any more"),
     ("shop-sync", "STUCK", r"^4 runs are stuck: the step push has failed 5 times"),
     ("shop-flaky", "RETRYING", r"^A run is retrying: the step load has failed"),

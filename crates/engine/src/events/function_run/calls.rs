@@ -266,7 +266,7 @@ pub(super) fn answered(
     };
     if is_excused {
         if step.state.stored.started == running.began.0 {
-            // Its claim has recorded a start that did not happen.
+            // Its claim has recorded a start, but the app is not known to have got the call.
             step.change(ChangeKind::Started(0));
         }
     } else {

@@ -122,6 +122,10 @@ impl Caller {
             Some(((permit, body, spare), under_way, claim, call))
         };
         let claimed = match &callee {
+            Some(callee) if callee.2.is_empty() => {
+                let (outages, function) = (&self.functions.outages, of_function(callee, offer));
+                outages.in_turn(&function, outages.in_turn(callee, claim)).await
+            }
             Some(callee) => self.functions.outages.in_turn(callee, claim).await,
             None => claim.await,
         };
@@ -205,13 +209,8 @@ impl Caller {
             Ok(None) => Failure::of_server("the server has failed to make the call").into(),
             Err(_) => Failure::of_server("there was no answer within two hours").into(),
         };
-        match (&answer.outcome, &callee) {
-            (Outcome::Unreachable(why), Some(callee)) => self.functions.outages.begin(callee, why),
-            (Outcome::GatewayError(failure), Some(callee)) => {
-                self.functions.outages.begin(callee, &failure.text());
-            }
-            (_, Some(callee)) => self.functions.outages.end(callee),
-            (_, None) => {}
+        if let Some(callee) = &callee {
+            self.note_outage(callee, offer, &answer.outcome);
         }
         let is_recorded = self
             .executions
@@ -220,6 +219,22 @@ impl Caller {
             .is_some();
         if let Some(expected) = expected.filter(|_| is_recorded) {
             expected.confirm();
+        }
+    }
+
+    /// A proxy may fail only for a slow function, so its errors hold back no other.
+    fn note_outage(&self, callee: &Callee, offer: &FunctionOffer, outcome: &Outcome) {
+        let outages = &self.functions.outages;
+        if let Outcome::Unreachable(why) = outcome {
+            return outages.begin(callee, why);
+        }
+        let function = of_function(callee, offer);
+        if *callee != function {
+            outages.end(callee);
+        }
+        match outcome {
+            Outcome::GatewayError(failure) => outages.begin(&function, &failure.text()),
+            _ => outages.end(&function),
         }
     }
 
@@ -321,4 +336,8 @@ impl Caller {
         }
         answer
     }
+}
+
+fn of_function((namespace, app, _): &Callee, offer: &FunctionOffer) -> Callee {
+    (*namespace, app.clone(), offer.function_id.clone())
 }

@@ -14,8 +14,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// If no call has tried for this long, none waits any more.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 
-/// What cannot be reached: a namespace, the name of an app, and the id of a function. That id is empty, except with Connect: there,
-/// not all workers of an app need have all its functions.
+/// What cannot be reached: a namespace, the name of an app, and the id of a function. That id is empty, except for the errors of a
+/// proxy and with Connect, where not all workers of an app need have all its functions.
 pub(super) type Callee = (Uuid, String, String);
 
 #[derive(Default)]
