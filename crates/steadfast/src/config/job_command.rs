@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::calling::{Data, Filter, Limit, Many, parse_text};
-use super::span::parse_span;
+use super::span::parse_span_or_zero;
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum JobCommand {
@@ -81,7 +81,7 @@ Examples:
         #[arg(value_parser = parse_text)]
         queue: String,
         /// An attempt fails after this time, and its worker loses the lock. 0 is no limit.
-        #[arg(long, value_name = "SPAN", value_parser = parse_span)]
+        #[arg(long, value_name = "SPAN", value_parser = parse_span_or_zero)]
         timeout: Duration,
     },
     /// Pause a queue. Active jobs go on, and no other job begins.

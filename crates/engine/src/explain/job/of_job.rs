@@ -85,7 +85,11 @@ fn ended(job: &Job, queue: &JobQueue, chain: Option<&Chain>) -> Option<Finding> 
                 .strong()
                 .text(" Then retry the failed job. Its handler runs again from the beginning.");
             let sentence = say(&format!("It failed after {attempts}: ")).code(job.error()).strong();
-            failed(sentence).know(Level::Warning, of_stalls(job.error())).can(todo, retry)
+            let timeout = queue.described.settings.as_ref().and_then(|it| it.timeout_ms).map(|_| {
+                say("A handler goes on after the queue's timeout, so it may have done its work.")
+            });
+            let finding = failed(sentence).know(Level::Warning, of_stalls(job.error()));
+            finding.know(Level::Info, timeout).can(todo, retry)
         }
     };
     let parent =

@@ -145,14 +145,21 @@ pub(super) fn silent(queue: &JobQueue, context: &ExplainContext) -> Option<Troub
             " asks for no job: it is paused or blocked, or has just died.",
             " ask for no job: they are paused or blocked, or have just died.",
         ));
-    let finding = Finding::new(Condition::Stuck, Reason::JobWorkerGone, sentence.strong())
-        .know(
-            Level::Warning,
-            say("Jobs have been waiting since ").time(since).text(", and none is active."),
-        )
-        .know(Level::Info, say("A worker counts for 30 seconds after it was last heard of."))
-        .todo(say("Resume or restart the workers.").strong())
-        .since(since);
+    let finding =
+        Finding::new(Condition::Stuck, Reason::JobWorkerGone, sentence.strong())
+            .know(
+                Level::Warning,
+                say("Jobs have been waiting since ").time(since).text(", and none is active."),
+            )
+            .know(Level::Info, say("A worker counts for 30 seconds after it was last heard of."))
+            .know(
+                Level::Info,
+                queue.described.settings.as_ref().and_then(|it| it.timeout_ms).map(|_| {
+                    say("The handler of a job that has timed out may still hold its worker.")
+                }),
+            )
+            .todo(say("Resume or restart the workers.").strong())
+            .since(since);
     Some(Trouble::of(finding, ready_count(&queue.described).max(1)))
 }
 

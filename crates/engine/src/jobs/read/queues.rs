@@ -34,7 +34,12 @@ impl Reader<'_> {
         let described = heads.into_iter().zip(firsts.chunks(3)).zip(failed.into_iter().zip(oldest));
         let described = described.map(|(((name, head), firsts), (failed_at, oldest))| api::Queue {
             name,
-            oldest_at: waits_since(&head, oldest.into_iter().chain(firsts[0]).min(), self.now),
+            oldest_at: waits_since(
+                &head,
+                oldest.into_iter().chain(firsts[0]).min(),
+                firsts[1].is_some(),
+                self.now,
+            ),
             due_at: firsts[0],
             scheduler_at: firsts[2],
             failed_at,
@@ -117,9 +122,9 @@ impl Reader<'_> {
     }
 }
 
-/// Since when a job has been waiting for a worker, at least. The time of a pause does not count, and groups have their own limits.
-fn waits_since(head: &QueueHead, oldest: Option<i64>, now: i64) -> Option<i64> {
-    let untaken = head.waiting_since.filter(|_| head.ready() > head.grouped);
+/// Since when a job has been waiting for a worker, at least. The time of a pause does not count, nor do groups without a turn.
+fn waits_since(head: &QueueHead, oldest: Option<i64>, has_turn: bool, now: i64) -> Option<i64> {
+    let untaken = head.waiting_since.filter(|_| head.ready() > head.grouped || has_turn);
     let since = oldest.into_iter().chain(untaken).min().filter(|since| *since <= now)?;
     Some(since.max(head.resumed_at.unwrap_or(since)))
 }
