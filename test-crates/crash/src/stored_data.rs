@@ -254,6 +254,9 @@ fn check_row(state: &Execution, namespace: &Namespace, row: &Row) -> Vec<String>
     problems
 }
 
+/// How long failed runs stay where nobody has set a retention.
+const FAILURE_RETENTION: Duration = Duration::from_secs(14 * 24 * 3600);
+
 /// Checks that a server finds the run in time after a restart, if the run has something to do.
 fn check_wake(state: &Execution, namespace: &Namespace, stored: Option<i64>) -> Option<String> {
     // A queue set or a bus only knows what it has to do when it has read its rows.
@@ -263,6 +266,8 @@ fn check_wake(state: &Execution, namespace: &Namespace, stored: Option<i64>) -> 
     let expires = state.close_time().map(|closed| {
         if state.is_deleting() && !state.has_messages() {
             Timestamp::MIN
+        } else if state.has_failed() {
+            closed.after(namespace.retention.max(FAILURE_RETENTION))
         } else {
             closed.after(namespace.retention)
         }

@@ -348,8 +348,8 @@ mod tests {
         found.search_again(&env.frontend, THRESHOLDS, &["Failed".to_owned()]).await;
         assert_eq!(
             store.searches.load(SeqCst),
-            11,
-            "stuck, two for timed out, job queues, apps, stuck and failed functions, and four for recurring work, in `default`"
+            12,
+            "stuck, two for timed out, job queues, apps, stuck, failed and timed-out functions, and four for recurring work, in `default`"
         );
     }
 
