@@ -147,3 +147,43 @@ def test_the_advice_for_a_failed_step_repeats_only_that_step_however_often_it_is
     runs(shop, "bank-order", "COMPLETED", 1)
     assert [len(app.logged(step)) for step in ["reserve", "charge", "ship"]] == [1, 2, 1]
     eventually(lambda: json.loads(shop.steadfast("function", "show", run["id"], "-o", "json"))["work"] == "done")
+
+
+CONTINUE = {**ALL, "fromFailedStep": True}
+
+
+def test_an_invoked_run_with_results_is_continued_before_its_parent(shop, fixed):
+    shop.send("bank-basket", fixed=str(fixed))
+    runs(shop, "", "FAILED", 3)
+    [basket], [checkout] = (runs(shop, f"bank-{name}", "FAILED", 1) for name in ["basket", "checkout"])
+    steps = shop.api(f"function-runs/{basket['id']}/why")["explanation"]["nextSteps"]
+    assert [step["action"]["name"] for step in steps] == [checkout["id"], basket["id"]]
+    fixed.touch()
+    for name in ["checkout", "basket"]:
+        assert replay(shop, CONTINUE) == (1, 2)
+        [run] = runs(shop, f"bank-{name}", "COMPLETED", 1)
+        assert shop.api(f"function-runs/{run['id']}")["run"]["steps"][0]["isKept"]
+    runs(shop, "", "COMPLETED", 3)
+
+
+def test_a_run_whose_failure_has_triggered_a_function_is_not_continued(shop, fixed):
+    shop.send("bank-watched", fixed=str(fixed))
+    runs(shop, "bank-unpack", "COMPLETED", 1)
+    [left_out] = preview(shop, {**CONTINUE, "functionId": "bank-watched"})["leftOutSample"]
+    assert left_out["error"].endswith("may have undone earlier steps: bank-unpack.")
+
+
+def test_a_canceled_replay_does_not_make_a_handled_failure_the_failed_step(shop, fixed):
+    shop.send("bank-gift", fixed=str(fixed))
+    runs(shop, "bank-gift", "FAILED", 1)
+    slow = fixed.with_suffix(".slow")
+    slow.touch()
+    assert replay(shop, CONTINUE) == (1, 0)
+    runs(shop, "bank-gift", "RUNNING", 1)
+    replay(shop, {"verb": "VERB_CANCEL", "functionId": "bank-gift"})
+    runs(shop, "bank-gift", "CANCELED", 1)
+    fixed.touch()
+    slow.unlink()
+    assert replay(shop, CONTINUE) == (1, 0)
+    runs(shop, "bank-gift", "COMPLETED", 1)
+    assert len(shop.apps[-1].logged("pay")) == 1

@@ -83,6 +83,16 @@ if (name === 'bank') {
   const checkout = define('checkout', { retries: 0 }, async (call) => [await call.step.run('pack', () => 'packed'), await charging(call)]);
   define('basket', { retries: 0 }, ({ event, step }) => step.invoke('checkout', { function: checkout, data: event.data }));
   define('hasty', { retries: 0 }, ({ event, step }) => step.invoke('charge', { function: charge, data: event.data, timeout: '1s' }));
+  define('gift', { retries: 0 }, async (call) => {
+    await call.step.run('wrap', () => Promise.reject(new Error('no paper'))).catch(() => {});
+    await call.step.run('pay', () => log('pay'));
+    await call.step.run('post', async () => {
+      while (existsSync(`${call.event.data.fixed}.slow`)) await sleep(20);
+      if (!existsSync(call.event.data.fixed)) throw new Error('the post is closed');
+    });
+  });
+  define('watched', { retries: 0 }, async (call) => [await call.step.run('pack', () => 'packed'), await charging(call)]);
+  define('unpack', { triggers: [{ event: 'inngest/function.failed', if: 'event.data.function_id == "bank-watched"' }] }, () => 'unpacked');
   define('lenient', { retries: 0 }, (call) => charging(call).catch(() => 'later'));
 }
 

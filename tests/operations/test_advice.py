@@ -42,7 +42,7 @@ LEDGER = Ledger()
 
 
 def do(name, run=workflow.execute_activity, retry_policy=ONCE):
-    order = workflow.info().workflow_id.removesuffix("-child")
+    order = workflow.info().workflow_id.replace("-child", "")
     return run("do", args=[order, name], start_to_close_timeout=HOUR, retry_policy=retry_policy)
 
 
@@ -75,8 +75,44 @@ async def local():
 
 async def child():
     await do("reserve")
-    await workflow.execute_child_workflow("Order", "only charge", id=f"{workflow.info().workflow_id}-child")
+    await in_child("only charge")
     await do("mail")
+
+
+def in_child(shape):
+    return workflow.execute_child_workflow("Order", shape, id=f"{workflow.info().workflow_id}-child")
+
+
+async def parent():
+    await in_child("in_turn")
+
+
+async def grandparent():
+    await in_child("parent")
+
+
+async def parent_of_saga():
+    await in_child("saga")
+
+
+async def parent_of_hanging():
+    await in_child("hanging")
+
+
+async def deadline(undoes=False):
+    await do("reserve")
+    hang = asyncio.ensure_future(do("hang"))
+    await workflow.wait([hang], timeout=3)
+    if not hang.done():
+        if undoes:
+            await do("undo reserve")
+        raise ApplicationError("too slow")
+    await do("charge")
+    await do("mail")
+
+
+async def saga_with_deadline():
+    await deadline(undoes=True)
 
 
 async def saga():
@@ -101,7 +137,8 @@ async def retrying():
     await do("mail")
 
 
-SHAPES = {it.__name__: it for it in [in_turn, wrapped, parallel, local, child, saga, hanging, retrying]}
+PARENTS = [child, parent, grandparent, parent_of_saga, parent_of_hanging]
+SHAPES = {it.__name__: it for it in [in_turn, wrapped, parallel, local, saga, hanging, retrying, deadline, saga_with_deadline, *PARENTS]}
 
 
 @workflow.defn
@@ -159,12 +196,16 @@ def completes_once(shell, order, *more):
 @pytest.mark.parametrize(
     "shape, condition, advised",
     [
-        ("in_turn", "failed", "workflow reset"),
-        ("wrapped", "failed", "workflow reset"),
+        ("in_turn", "failed", "workflow continue"),
+        ("wrapped", "failed", "workflow continue"),
         ("parallel", "failed", "workflow continue"),
-        ("local", "failed", "workflow reset"),
-        ("child", "failed", "workflow reset"),
+        ("local", "failed", "workflow continue"),
+        ("child", "failed", "workflow continue"),
+        ("parent", "failed", "workflow continue"),
+        ("grandparent", "failed", "workflow continue"),
+        ("deadline", "failed", "workflow continue"),
         ("saga", "failed", "workflow start"),
+        ("saga_with_deadline", "failed", "workflow start"),
         ("retrying", "retrying", "activity retry"),
     ],
 )
@@ -174,12 +215,40 @@ def test_the_first_command_does_each_step_once(shell, shape, condition, advised)
     assert " ".join(first[:2]) == advised
     LEDGER.has_outage = False
     shell.run(*first)
+    more = ["hang"] if "deadline" in shape else []
+    completes_once(shell, "o", *more)
+    if advised == "workflow continue":
+        assert "Only a run that has failed" in shell.error(*first)
+    assert shell.json("status")["problems"] == []
+
+
+def test_a_child_that_has_undone_its_steps_only_starts_over_by_force(shell):
+    start(shell, "o", "parent_of_saga")
+    assert commands(reaches(shell, "o", "failed")) == []
+    LEDGER.has_outage = False
+    assert "Its child o-child would start over" in shell.error("workflow", "continue", "o")
+    shell.run("workflow", "continue", "o", "--force")
     completes_once(shell, "o")
 
 
-def test_a_run_that_has_timed_out_goes_on_at_its_open_step_with_all_its_time(shell):
-    start(shell, "o", "hanging", "--execution-timeout", "4s")
+def test_a_run_stays_continued_when_its_later_run_is_gone(shell, ours):
+    start(shell, "o", "in_turn")
+    reaches(shell, "o", "failed")
+    LEDGER.has_outage = False
+    shell.run("workflow", "continue", "o")
+    completes_once(shell, "o")
+    ours("DeleteWorkflowExecution", workflow_execution={"workflow_id": "o"})
+    eventually(lambda: "ompleted" not in shell.run("workflow", "list")[0])
+    assert shell.json("workflow", "continue", "--all", "--yes")["count"] == 0
+    assert "name a workflow" in shell.error("workflow", "continue", "--all=false", "--yes")
+
+
+@pytest.mark.parametrize("shape", ["hanging", "parent_of_hanging"])
+def test_a_run_that_has_timed_out_goes_on_at_its_open_step_with_all_its_time(shell, shape):
+    start(shell, "o", shape, "--execution-timeout", "4s")
     first = commands(reaches(shell, "o", "timed-out"))[0]
+    if shape != "hanging":
+        reaches(shell, "o-child", "terminated")
     LEDGER.has_outage = False
     shell.run(*first)
     completes_once(shell, "o", "hang")
@@ -213,7 +282,7 @@ def test_a_bulk_action_continues_each_safe_run_once_and_names_the_others(shell):
         reaches(shell, order, "failed")
     LEDGER.has_outage = False
     preview, remarks = shell.run("workflow", "continue", "--all", "--dry-run")
-    assert "30 workflows" in preview and "do: 20 times\n" in preview and "Order: 10 times\n" in preview
+    assert "30 workflows" in preview and "do: 30 times\n" in preview
     assert "leaves out 11 workflows" in remarks
     assert "may have undone earlier steps: do." in shell.error("workflow", "continue", "saga-0")
     assert shell.json("workflow", "continue", "--type", "Order", "--yes")["done"] == 30

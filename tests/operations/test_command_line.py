@@ -233,7 +233,7 @@ def test_failed_runs_are_found_explained_and_replayed(shell, app):
     for id in (run["id"], events[0]):
         why = shell.json("why", id, "--check")
         assert (why["kind"], why["id"], why["condition"]) == ("function-run", run["id"], "failed")
-    assert f"steadfast function rerun {run['id']}" in [step["command"] for step in why["nextSteps"]]
+    assert f"steadfast function replay {run['id']}" in [step["command"] for step in why["nextSteps"]]
     shell.run("why", "shop-pay", "--check", code=2)
 
     app.is_broken = False

@@ -10,7 +10,7 @@ import grpc
 import pytest
 from client import Client, eventually
 from http_api import request
-from own_server import Server, binary
+from own_server import Server, binary, free_port
 from receivers import Webhook
 from temporalio import activity
 from temporalio.client import Client as SdkClient
@@ -55,12 +55,14 @@ def worker(server, op, **args):
     return socket
 
 
-def test_a_hung_job_is_a_backlog_until_the_timeout_of_its_queue_ends_it(server):
-    jobs(server, "mail", "addMany", jobs=[{"name": "hangs"}, {"name": "waits"}])
+@pytest.mark.parametrize("group", [{}, {"group": "g"}])
+def test_a_hung_job_is_a_backlog_until_the_timeout_of_its_queue_ends_it(server, group):
+    jobs(server, "mail", "addMany", jobs=[{"name": "hangs"}, {"name": "waits", **group}])
     jobs(server, "mail", "take", token="w", lockMs=600_000)
     assert "steadfast job set mail --timeout DURATION" in server.reports("BACKLOG", "mail")
     assert command(server, "job", "set", "mail", "--timeout", "1s").returncode == 0
     assert eventually(lambda: jobs(server, "mail", "get", ids=["1"])["jobs"][0].get("error")) == "the attempt timed out after 1 s"
+    assert "has no timeout" in command(server, "job", "set", "mail", "--timeout", "0").stdout
 
 
 def test_new_jobs_that_overtake_an_old_one_do_not_hide_it(server):
@@ -161,9 +163,17 @@ def test_each_port_names_the_other_to_a_client_that_has_come_to_the_wrong_one(se
     assert f"the gRPC port, {grpc_port}" in wrong.stderr
 
 
+def test_the_port_of_the_web_ui_names_the_http_port_to_its_clients():
+    port = free_port()
+    with Server("--in-memory", "--ui-port", str(port)) as server:
+        for path in ["/e/any", "/jobs/v1/default/mail/add"]:
+            reply = request("POST", path, {}, address=f"127.0.0.1:{port}")
+            assert reply.status == 421 and f"the HTTP port, {server.ports[1]}" in reply.json["message"]
+
+
 def test_a_function_run_that_has_timed_out_is_reported(server):
     steps = {"step": {"runtime": {"url": "http://127.0.0.1:1/"}}}
     function = {"id": "a-f", "triggers": [{"event": "f"}], "steps": steps, "timeouts": {"start": "1s"}}
     post(server, "/fn/register", {"appName": "a", "functions": [function]})
     post(server, "/e/any", {"name": "f"})
-    assert "steadfast function rerun" in server.reports("TIMED_OUT", "--function-id", "a-f")
+    assert "steadfast function replay" in server.reports("TIMED_OUT", "--function-id", "a-f")

@@ -81,18 +81,19 @@ describe('the small SDK', { concurrency: true }, () => {
     await close();
   });
 
-  test('a run that a step has failed is reset to just before that step', async () => {
+  test('a run that a step has failed is continued from that step', async () => {
     await start('order', 'failed', { args: [2] });
     const said = await why('failed', /The step charge failed with 503 from the bank on the last of its 2 attempts/);
-    const eventId = Number(/workflow reset .*--event-id (\d+)/.exec(said)[1]);
+    assert.match(said, /workflow continue failed/);
 
     const { page, close } = await open(s.path('workflows', 'failed'));
     assert.match(await text(page, '#steps .step.failed'), /charge\s+failed, 2 attempts/);
     await checkLayout(page, 'small-sdk-failed');
-    await page.getByRole('link', { name: 'Reset to that step…' }).click();
-    assert.equal(await page.locator('input[name=event]:checked').inputValue(), String(eventId));
-    assert.match(await text(page, 'table'), /reserve.*B7.*kept.*charge.*runs again/s);
-    await page.getByRole('button', { name: 'Reset to that step' }).click();
+    await page.getByRole('link', { name: 'Continue…' }).click();
+    assert.match(await text(page, '#preview'), /charge/);
+    await page.getByRole('button', { name: 'Continue 1 workflow' }).click();
+    await page.waitForURL(/batch-operations/);
+    await page.goto(page.url().replace(/batch-operations.*/, 'workflows/failed'));
     await page.getByText('Reset from run').waitFor();
     await reloadUntil(page, '#steps', /reserve.*2 attempts.*charge\s+failed, 2 attempts/s);
     await close();
@@ -165,7 +166,7 @@ describe('the small SDK', { concurrency: true }, () => {
 
   test('a run that its child has failed names the child and the first error', async () => {
     await start('basket', 'parent');
-    assert.match(await why('parent', /Its child item failed with RangeError: no route to the bank/), /workflow reset .*--event-id/);
+    assert.match(await why('parent', /Its child item failed with RangeError: no route to the bank/), /workflow continue parent/);
   });
 
   test('a missing workflow and two steps with one name get their own advice', async () => {

@@ -4,16 +4,15 @@
 
 use std::slice;
 
-use engine::events::event_bus::kept_steps::later_work;
 use engine::events::event_bus::read::{self, Lineage};
 use engine::events::functions::event::INVOKED;
-use engine::explain::may_have_undone;
 use engine::values::time::Timestamp;
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{BulkTarget, FunctionRun, FunctionRunStatus, WorkState};
 
 use super::selection::Selection;
 use crate::WireError;
+use crate::function::rerun::{comes_first, obstacle};
 use crate::function::run_filter;
 
 /// A function may invoke itself without an end. In a chain that has failed, the first parent already decides.
@@ -71,9 +70,14 @@ impl Selection {
             return Ok(None);
         }
         let last = self.describe_run(&work.run_id).await?.unwrap_or_default();
-        let catalog = self.calls.frontend.node.functions.apps.catalogs.of(self.calls.namespace.id);
-        let later = later_work(&last, &catalog);
-        Ok((!later.is_empty()).then(|| may_have_undone(&later)))
+        obstacle(&self.calls.frontend, &self.calls.namespace, &last).await
+    }
+
+    /// Whether the action leaves out this run until a run that it has invoked has been continued.
+    async fn postpones(&self, run: &FunctionRun) -> Result<bool, WireError> {
+        let is_guarded = self.action.from_failed_step;
+        Ok(is_guarded
+            && comes_first(&self.calls.frontend, &self.calls.namespace, run).await?.is_some())
     }
 
     async fn lineages(&self, runs: &[FunctionRun]) -> Result<Vec<Lineage>, WireError> {
@@ -89,7 +93,7 @@ impl Selection {
             let is_withdrawn =
                 lineage.work_at(&parent, self.snapshot.time).state == WorkState::Withdrawn;
             let invokes_again = match lineage.runs_after(&parent.id, self.snapshot.time).first() {
-                None => !is_withdrawn && self.selects(&parent),
+                None => !is_withdrawn && self.selects(&parent) && !self.postpones(&parent).await?,
                 Some(latest) => !self.keeps_result(latest, &id).await?,
             };
             if invokes_again {

@@ -20,6 +20,7 @@ impl Selection {
             workflow_id: id.to_owned(),
             run_id: run_id.to_owned(),
             from_step: self.action.from_step.clone(),
+            depth: 0,
         };
         Ok(self.calls.call(request).await?.continuation.unwrap_or_default())
     }

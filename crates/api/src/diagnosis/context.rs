@@ -221,7 +221,8 @@ impl Diagnosis<'_> {
                 diagnosis.contents = Contents::read(&latest);
             }
             if depth == 0 && workflow.may_be_continued() {
-                let planned = Planned::read(self.frontend, self.namespace, (id, run_id), "").await;
+                let planned =
+                    Planned::read(self.frontend, self.namespace, (id, run_id), "", 0).await;
                 diagnosis.continuable = planned.map(Planned::continuable).unwrap_or_default();
             }
             if depth == 0 && workflow.unknown_activities().next().is_some() {

@@ -21,15 +21,12 @@ use store::{Column, Filter, SearchAttributeType, Value};
 use uuid::Uuid;
 
 use super::context::Diagnosis;
-use super::problem_search::{Listed, Problems};
+use super::problem_search::{Listed, Problems, UNDONE_PAGE, UNDONE_PAGES_MAX};
 use crate::WireError;
 
 /// A line is listed when it has lasted this long.
 const LINE_LISTED_AFTER: Duration = Duration::from_secs(5);
 
-/// How many runs of one failure are asked for the state of their work.
-const UNDONE_PAGE: usize = 1000;
-const UNDONE_PAGES_MAX: usize = 20;
 /// How many names of events without a listener are reported.
 const UNHEARD_MAX: usize = 20;
 

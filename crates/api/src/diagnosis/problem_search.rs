@@ -35,6 +35,9 @@ const SPLIT_MAX: usize = 50;
 const ERRORS_MAX: usize = 20;
 /// For how many errors a search asks the store whether they are new.
 const EXAMINED_MAX: usize = 100;
+/// How many runs of one failure are asked for the state of their work.
+pub(super) const UNDONE_PAGE: usize = 1000;
+pub(super) const UNDONE_PAGES_MAX: usize = 20;
 
 /// The problems that only the store knows. Each kind has a search of its own, which can fail alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -401,12 +404,36 @@ impl Diagnosis<'_> {
                         }
                     }
                 }
-                _ => problem::new_failure(group, first),
+                _ => match self.first_latest(&counted.filter(recent.clone())).await? {
+                    Some(example) => problem::new_failure(group, (example, first.1)),
+                    None => continue,
+                },
             };
             let error_key = expected::key_of(&work_type_of(kind, group), &group.error);
             problems.push(group, Problem { error_key, ..problem });
         }
         Ok(problems)
+    }
+
+    /// The first failed run that is still the latest of its workflow id. Without one, later runs have taken over all of that work.
+    async fn first_latest(self, filter: &Filter) -> Result<Option<WorkflowExecution>, WireError> {
+        let order = [OrderBy { column: Column::CloseTime, descending: false }];
+        let (store, mut after) = (&self.frontend.node.store, None::<Vec<u8>>);
+        // Usually it is the very first.
+        for (index, size) in [1].into_iter().chain([UNDONE_PAGE; UNDONE_PAGES_MAX]).enumerate() {
+            let page =
+                store.list(self.namespace.id, filter, &order, after.as_deref(), size).await?;
+            let is_last = index == UNDONE_PAGES_MAX && page.next.is_some();
+            if let Some((key, _)) = page.rows.iter().find(|(_, row)| row.current || is_last) {
+                let (workflow_id, run_id) = (key.id.to_string(), key.run_id.to_string());
+                return Ok(Some(WorkflowExecution { workflow_id, run_id }));
+            }
+            after = page.next;
+            if after.is_none() {
+                break;
+            }
+        }
+        Ok(None)
     }
 
     fn is_expected(self, kind: ProblemKind, group: &Group) -> bool {

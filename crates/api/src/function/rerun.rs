@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::events::event_bus::kept_steps::{Beginning, has_step, later_work};
+use engine::events::event_bus::kept_steps::{Beginning, has_results, has_step, later_work};
 use engine::events::event_bus::{Request, Rerun, Work, read};
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
@@ -44,11 +44,12 @@ pub(crate) async fn handle(
         (request.only_if_latest, frontend.node.functions.apps.catalogs.of(namespace.id));
     let run =
         if is_replay { with_results(&frontend, &namespace, run, beginning).await? } else { run };
-    let later = later_work(&run, &catalog);
-    if is_replay && beginning == Beginning::FailedStep && !later.is_empty() {
+    if is_replay
+        && beginning == Beginning::FailedStep
+        && let Some(obstacle) = obstacle(&frontend, &namespace, &run).await?
+    {
         return Err(WireError::failed_precondition(format!(
-            "{} Replay it from the start, or force the replay.",
-            engine::explain::may_have_undone(&later)
+            "{obstacle} Only a forced replay goes on from its failed step."
         )));
     }
     let mut rerun = Box::new(Rerun::new(&run, beginning, request.request_id.clone())?);
@@ -62,17 +63,8 @@ pub(crate) async fn handle(
     if let Some(id) = response.invoked_rerun {
         return Err(refusal(&id, WAIT));
     }
-    if let Some(Work { state, run_id }) = response.work {
-        let text = match state {
-            WorkState::Withdrawn => {
-                format!("The application has withdrawn the work of the run {run_id}.")
-            }
-            _ if run_id == run.id => {
-                "The run has not ended, or a later run has got the same events.".to_owned()
-            }
-            _ => format!("The later run {run_id} has got the same events."),
-        };
-        return Err(WireError::new(Code::AlreadyExists, text));
+    if let Some(work) = response.work {
+        return Err(needless(&run, work));
     }
     let id = response.ids.pop().ok_or_else(|| {
         WireError::failed_precondition(
@@ -80,6 +72,59 @@ pub(crate) async fn handle(
         )
     })?;
     Ok(own::RerunFunctionResponse { function_run_id: id })
+}
+
+fn needless(run: &FunctionRun, Work { state, run_id }: Work) -> WireError {
+    let text = match state {
+        WorkState::Withdrawn => {
+            format!("The application has withdrawn the work of the run {run_id}.")
+        }
+        _ if run_id == run.id => {
+            "The run has not ended, or a later run has got the same events.".to_owned()
+        }
+        _ => format!("The later run {run_id} has got the same events."),
+    };
+    WireError::new(Code::AlreadyExists, text)
+}
+
+/// Why a run must not go on from its failed step.
+pub(crate) async fn obstacle(
+    frontend: &Arc<Frontend>,
+    namespace: &Arc<Namespace>,
+    run: &FunctionRun,
+) -> Result<Option<String>, WireError> {
+    let later = later_work(run, &frontend.node.functions.apps.catalogs.of(namespace.id));
+    if !later.is_empty() {
+        return Ok(Some(engine::explain::may_have_undone(&later)));
+    }
+    let text = |id| format!("Its invoked run {id} would start over. Continue that run first.");
+    Ok(comes_first(frontend, namespace, run).await?.map(text))
+}
+
+/// A failed run that this one has invoked, directly or not, and whose results a new invocation would lose. `None` if this run
+/// cannot go on anyway.
+pub(crate) async fn comes_first(
+    frontend: &Arc<Frontend>,
+    namespace: &Arc<Namespace>,
+    run: &FunctionRun,
+) -> Result<Option<String>, WireError> {
+    let catalog = frontend.node.functions.apps.catalogs.of(namespace.id);
+    let may_go_on = |run: &FunctionRun| later_work(run, &catalog).is_empty();
+    let unfinished = |run: &FunctionRun| {
+        Vec::from_iter(failed_invocations(run).filter(|it| !it.is_kept && !it.source_id.is_empty()))
+    };
+    let (mut steps, mut deepest) = (if may_go_on(run) { unfinished(run) } else { vec![] }, None);
+    for _ in 0..DEPTH_MAX {
+        for step in std::mem::take(&mut steps) {
+            let latest = latest_run(frontend, namespace, &step).await?;
+            if let Some(latest) = latest.filter(|it| it.status() == Status::Failed && may_go_on(it))
+            {
+                steps.extend(unfinished(&latest));
+                deepest = has_results(&latest).then_some(latest.id).or(deepest);
+            }
+        }
+    }
+    Ok(deepest)
 }
 
 /// The run of the same work whose results a replay keeps. A later run may have got further, and an earlier one may have the step.
@@ -162,6 +207,9 @@ async fn follow_invocations(
                     steps.extend(failed_invocations(&latest));
                 }
                 _ if !rerun.only_if_latest => {}
+                Status::Completed if latest.close_time.is_none() => {
+                    return Err(refusal(&latest.id, "Its result has expired. Leave this run"));
+                }
                 Status::Completed if depth == 0 => rerun.keep_invocation(&step, latest)?,
                 Status::Completed => {
                     return Err(refusal(&latest.id, "Replay the runs in between first"));
@@ -217,11 +265,12 @@ async fn latest_run(
     // If an earlier rerun has completed, a later one that was canceled does not count.
     let done =
         lineage.runs.iter().find(|run| run.state() == WorkState::Done).map(|run| run.id.clone());
+    let status = if done.is_some() { Status::Completed } else { Status::Unspecified }.into();
     let rerun = (lineage.latest != lineage.first).then(|| done.unwrap_or(lineage.latest));
     match described(frontend, namespace, rerun.as_ref().unwrap_or(&step.source_id)).await {
-        // A rerun is newer than the parent, so it has not expired. Its start is on its way.
+        // A completed rerun expires before its failed parent. The start of any other is on its way.
         Err(error) if error.code == Code::NotFound => {
-            Ok(rerun.map(|id| FunctionRun { id, ..FunctionRun::default() }))
+            Ok(rerun.map(|id| FunctionRun { id, status, ..FunctionRun::default() }))
         }
         run => run.map(Some),
     }

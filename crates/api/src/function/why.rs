@@ -1,6 +1,6 @@
 //! Gathers the facts with which ExplainExecution explains a function, or a run of one.
 
-use engine::events::event_bus::kept_steps::later_work;
+use engine::events::event_bus::kept_steps::{has_results, later_work};
 use engine::events::event_bus::{read, search};
 use engine::events::function_run::listed::is_failure;
 use engine::explain::function::{Facts, Holder, Invoked, LatestEvent, RunFacts};
@@ -44,8 +44,9 @@ impl Diagnosis<'_> {
             let whole = described(self.frontend, self.namespace, id).await?;
             facts.work = work_of(self.frontend, self.namespace, &whole).await?;
             facts.later_work = later_work(&whole, &catalog);
-            facts.has_results =
-                whole.steps.iter().any(|it| it.end_time.is_some() && !it.has_failed);
+            facts.has_results = has_results(&whole);
+            facts.comes_first =
+                super::rerun::comes_first(self.frontend, self.namespace, &whole).await?;
         }
         if !run.is_open() {
             return Ok(explain::function_run(&run, &facts, server));

@@ -6,7 +6,7 @@ use engine::Namespace;
 use engine::execution::Reset;
 use engine::explain::Continuable;
 use engine::values::time::Timestamp;
-use engine::workflows::continuation::{Plan, Risk, Steps};
+use engine::workflows::continuation::{Child, Plan, Risk, Steps, add_repeated};
 use engine::workflows::workflow::{HAS_LATER_RUN, State};
 use node::shard::HistoryRequest;
 use prost::Message as _;
@@ -18,14 +18,21 @@ use uuid::Uuid;
 
 use crate::{Call, Frontend, WireError, api, own_call, validate};
 
+/// A workflow may be its own child without an end.
+const DEPTH_MAX: u32 = 16;
+
 /// A run of this node, and how it would be continued.
 pub(crate) struct Planned {
     run_id: Uuid,
     has_later_run: bool,
     plan: Plan,
+    /// The runs of its children that must be continued first.
+    children: Vec<WorkflowExecution>,
 }
 
 impl Planned {
+    /// `depth` is the number of its ancestors that are continued with it.
+    ///
     /// # Errors
     /// FAILED_PRECONDITION if the run has not failed, timed out or been terminated. INVALID_ARGUMENT if it has no such step.
     pub(crate) async fn read(
@@ -33,29 +40,123 @@ impl Planned {
         namespace: &Arc<Namespace>,
         (id, run_id): (&str, Option<Uuid>),
         from_step: &str,
+        depth: u32,
     ) -> Result<Self, WireError> {
         let shards = &frontend.node.shards;
         let seen = |state: &State| (state.run_id, state.close_time());
         let (run_id, closed) = shards.read(namespace, id, run_id, seen).await?;
-        let current = match shards.read(namespace, id, None, seen).await {
-            Err(error) if error.is_final() => run_id,
-            current => current?.0,
+        let has_later_run = match shards.read(namespace, id, None, seen).await {
+            // A later run has expired before this failure.
+            Err(error) if error.is_final() => true,
+            current => current?.0 != run_id,
         };
-        let steps = match closed {
+        let mut steps = match closed {
             Some(_) => steps_of(frontend, namespace, id, run_id).await?,
             None => Steps::default(),
         };
-        let mut plan = steps.plan(from_step)?;
-        if let Some((parent, closed)) = steps.parent.zip(closed).filter(|_| plan.risk.is_none()) {
-            let risk = Risk::Parent(parent.1.workflow_id.clone());
-            plan.risk = was_open(frontend, parent, closed).await?.then_some(risk);
+        let plan = steps.plan(from_step)?;
+        let mut planned = Self { run_id, has_later_run, plan, children: Vec::new() };
+        if from_step.is_empty() && !planned.plan.restarted_children.is_empty() {
+            planned.add_children(frontend, namespace, &mut steps, depth).await?;
         }
-        Ok(Self { run_id, has_later_run: current != run_id, plan })
+        let is_alone = depth == 0 && planned.plan.risk.is_none();
+        if let Some((parent, closed)) = steps.parent.zip(closed).filter(|_| is_alone) {
+            let risk = Risk::Parent(parent.1.workflow_id.clone());
+            planned.plan.risk = was_open(frontend, parent, closed).await?.then_some(risk);
+        }
+        Ok(planned)
+    }
+
+    /// Plans again, so that the children go on from their own failed steps and do not start over.
+    async fn add_children(
+        &mut self,
+        frontend: &Arc<Frontend>,
+        namespace: &Namespace,
+        steps: &mut Steps,
+        depth: u32,
+    ) -> Result<(), WireError> {
+        let (mut continued, mut obstacle) = (Vec::new(), None);
+        for child in std::mem::take(&mut self.plan.restarted_children) {
+            let it = continuation_of(frontend, namespace, &child, depth + 1).await?;
+            if it.risk.is_empty() {
+                steps.continue_child(&child);
+                continued.push((child, it));
+            } else {
+                obstacle.get_or_insert(Risk::Child(child.run.workflow_id, it.risk));
+            }
+        }
+        self.plan = steps.plan("")?;
+        for (child, it) in continued {
+            if self.plan.restarted_children.contains(&child) {
+                let why = "It began together with a step that only the code can begin again.";
+                obstacle.get_or_insert(Risk::Child(child.run.workflow_id, why.to_owned()));
+            } else if !it.run_id.is_empty() {
+                it.repeated_steps
+                    .into_iter()
+                    .for_each(|it| add_repeated(&mut self.plan.repeated, it));
+                self.children.push(WorkflowExecution { run_id: it.run_id, ..child.run });
+            }
+        }
+        self.plan.risk = self.plan.risk.take().or(obstacle);
+        Ok(())
     }
 
     pub(crate) fn continuable(self) -> Continuable {
         if self.has_later_run { Continuable::HasLaterRun } else { Continuable::By(self.plan) }
     }
+}
+
+/// Without a `run_id` and a `risk`, the child needs no continuation, because it is open or has ended in another way.
+async fn continuation_of(
+    frontend: &Arc<Frontend>,
+    namespace: &Namespace,
+    child: &Child,
+    depth: u32,
+) -> Result<own::Continuation, WireError> {
+    let risky = |risk: &str| own::Continuation { risk: risk.to_owned(), ..Default::default() };
+    if !child.namespace.is_empty() && *child.namespace != *namespace.name {
+        return Ok(risky("It is in another namespace."));
+    }
+    if depth > DEPTH_MAX {
+        return Ok(risky("It has too many ancestors."));
+    }
+    let request = own::PreviewContinuationRequest {
+        namespace: namespace.name.to_string(),
+        workflow_id: child.run.workflow_id.clone(),
+        run_id: child.run.run_id.clone(),
+        depth,
+        ..Default::default()
+    };
+    match own_call::call(frontend, request).await {
+        Ok(preview) => Ok(preview.continuation.unwrap_or_default()),
+        Err(error) => match error.code {
+            Code::NotFound => Ok(risky("It has expired.")),
+            Code::AlreadyExists | Code::FailedPrecondition => Ok(own::Continuation::default()),
+            _ => Err(error),
+        },
+    }
+}
+
+/// A crash after this loses nothing: the next continuation of the parent finds that they need none.
+async fn continue_children(
+    frontend: &Arc<Frontend>,
+    children: Vec<WorkflowExecution>,
+    of_parent: &own::ContinueWorkflowRequest,
+) -> Result<(), WireError> {
+    for WorkflowExecution { workflow_id, run_id } in children {
+        let request = own::ContinueWorkflowRequest {
+            workflow_id,
+            run_id,
+            // Its only risk is its parent.
+            force: true,
+            ..of_parent.clone()
+        };
+        match own_call::call(frontend, request).await {
+            Err(error) if error.code != Code::AlreadyExists => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 async fn steps_of(
@@ -102,8 +203,8 @@ pub(crate) async fn preview(
     Call { frontend, request, namespace, .. }: Call<own::PreviewContinuationRequest>,
 ) -> Result<own::PreviewContinuationResponse, WireError> {
     let run = (&*request.workflow_id, validate::run_id(&request.run_id, "Invalid RunId.")?);
-    let Planned { run_id, has_later_run, plan } =
-        Planned::read(&frontend, &namespace, run, &request.from_step).await?;
+    let Planned { run_id, has_later_run, plan, .. } =
+        Planned::read(&frontend, &namespace, run, &request.from_step, request.depth).await?;
     if has_later_run {
         return Err(later_run());
     }
@@ -119,17 +220,20 @@ pub(crate) async fn preview(
 pub(crate) async fn handle(
     Call { frontend, request, namespace, metadata }: Call<own::ContinueWorkflowRequest>,
 ) -> Result<own::ContinueWorkflowResponse, WireError> {
-    let own::ContinueWorkflowRequest { workflow_id: id, request_id, reason, identity, .. } =
-        request;
-    validate::request_id(&request_id, &frontend.limits)?;
-    validate::length(&reason, &frontend.limits, "The reason is too long.")?;
-    let run = (&*id, validate::run_id(&request.run_id, "Invalid RunId.")?);
-    let Planned { run_id, has_later_run, plan } =
-        Planned::read(&frontend, &namespace, run, &request.from_step).await?;
+    validate::request_id(&request.request_id, &frontend.limits)?;
+    validate::length(&request.reason, &frontend.limits, "The reason is too long.")?;
+    let run = (&*request.workflow_id, validate::run_id(&request.run_id, "Invalid RunId.")?);
+    let Planned { run_id, has_later_run, plan, children } =
+        Planned::read(&frontend, &namespace, run, &request.from_step, 0).await?;
     if let Some(risk) = plan.risk.filter(|_| !request.force && !has_later_run) {
-        let text = format!("{} Start the workflow again, or force the continuation.", risk.text());
+        let text = format!("{} Only a forced continuation takes this run.", risk.text());
         return Err(WireError::failed_precondition(text));
     }
+    if !has_later_run {
+        continue_children(&frontend, children, &request).await?;
+    }
+    let own::ContinueWorkflowRequest { workflow_id: id, request_id, reason, identity, .. } =
+        request;
     let reset = api::ResetWorkflowExecutionRequest {
         workflow_task_finish_event_id: plan.cut.end(),
         request_id: if request_id.is_empty() { Uuid::new_v4().to_string() } else { request_id },

@@ -13,6 +13,16 @@ use crate::events::event_bus::read::Line;
 use crate::routing::matching::{Presence, PresentWorker};
 use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
+use crate::workflows::continuation::Plan;
+
+#[derive(Clone, Debug, Default)]
+pub enum Continuable {
+    /// Its history was not read.
+    #[default]
+    Unknown,
+    HasLaterRun,
+    By(Plan),
+}
 
 /// A closed run with the same workflow id.
 #[derive(Clone, Copy, Debug)]
@@ -62,7 +72,7 @@ pub struct ExplainContext {
     /// The closed runs of its id, the latest first. Only read if it has just continued as new.
     pub earlier_runs: Vec<EarlierRun>,
     /// Only read for the run that the question is about, if it has failed, timed out or was terminated.
-    pub continuable: super::Continuable,
+    pub continuable: Continuable,
     /// The activity types that only some workers of its task queues have.
     pub differences: Vec<super::workers_differ::Difference>,
     /// A job queue is stuck when its oldest job has waited this long. `None` is never.

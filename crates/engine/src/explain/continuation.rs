@@ -2,22 +2,13 @@
 
 use proto::steadfast::api::v1::{Action, ActionKind, Level};
 
-use super::context::ExplainContext;
+use super::context::{Continuable, ExplainContext};
 use super::words::{Words, plain, say, workflow as link};
 use super::{Finding, action};
 use crate::workflows::continuation::{Plan, Risk};
 
 /// How many steps a sentence names.
 const NAMED_MAX: usize = 5;
-
-#[derive(Clone, Debug, Default)]
-pub enum Continuable {
-    /// Its history was not read.
-    #[default]
-    Unknown,
-    HasLaterRun,
-    By(Plan),
-}
 
 /// "`a`, `b` and `c`"
 fn listed(names: &[String]) -> Words {
@@ -52,7 +43,12 @@ impl Risk {
                 .text("."),
             Self::Parent(id) => {
                 let parent = say("Its parent ").words(Words::default().code(id).link(link(id, "")));
-                parent.text(" has got this failure, and would not get a later result.")
+                parent
+                    .text(" has got this failure. Continue the parent, which continues this child.")
+            }
+            Self::Child(id, why) => {
+                let child = say("Its child ").words(Words::default().code(id).link(link(id, "")));
+                child.text(format!(" would start over, because it cannot be continued. {why}"))
             }
         }
     }
@@ -78,8 +74,16 @@ pub(super) fn advise(finding: Finding, start_over: &str, context: &ExplainContex
         Continuable::By(Plan { risk: Some(risk @ Risk::Parent(_)), .. }) => finding
             .know(Level::Warning, risk.words())
             .todo(say("Then look at its parent.").strong()),
-        Continuable::By(Plan { risk: Some(risk), .. }) => {
+        Continuable::By(Plan { risk: Some(risk @ Risk::LaterWork(_)), .. }) => {
             again(finding.know(Level::Warning, risk.words()), start_over)
+        }
+        // A new start would repeat even more.
+        Continuable::By(Plan { risk: Some(risk), .. }) => {
+            finding.know(Level::Warning, risk.words()).todo(
+                say("If that work is safe to repeat, continue the workflow with ")
+                    .code("--force")
+                    .text("."),
+            )
         }
         Continuable::By(plan) => {
             let (advice, action) = continuation(plan);
@@ -90,31 +94,26 @@ pub(super) fn advise(finding: Finding, start_over: &str, context: &ExplainContex
 
 fn continuation(plan: &Plan) -> (Words, Action) {
     let Plan { step, repeated, .. } = plan;
-    let advice = match step.as_str() {
-        "" => say("Then continue after its last step."),
-        step => say("Then continue from before ").code(step).text("."),
+    let advice = match (step.as_str(), plan.last_step.as_str()) {
+        ("", "") => say("Then continue it.").strong(),
+        ("", last) => say("If that was a bug in its code, continue after its last step, ")
+            .code(last)
+            .text(".")
+            .strong()
+            .text(" No step runs again, so the same code ends in the same way."),
+        (step, _) => say("Then continue from before ")
+            .code(step)
+            .text(".")
+            .strong()
+            .text(" The steps that have succeeded are kept."),
     };
-    let advice = advice.strong().text(" The steps that have succeeded are kept.");
     let others =
         Vec::from_iter(repeated.iter().map(|it| it.name.clone()).filter(|name| name != step));
     let advice = match others.is_empty() {
         true => advice,
-        false => advice.text(" Also unfinished, and run again: ").words(listed(&others)).text("."),
+        false => advice.text(" These steps also run again: ").words(listed(&others)).text("."),
     };
-    let advice = advice
-        .text(if plan.repeats_child {
-            " A child that runs again repeats all of its own steps."
-        } else {
-            ""
-        })
-        .text(if plan.repeats_inline {
-            " A step that runs again gets a new idempotency key."
-        } else {
-            ""
-        });
-    let action = match plan.reset_before {
-        Some(event_id) => Action { event_id, ..action(ActionKind::ResetWorkflow, step) },
-        None => action(ActionKind::ContinueWorkflow, step),
-    };
-    (advice, action)
+    let new_key = " A step that runs again gets a new idempotency key.";
+    let advice = advice.text(if plan.repeats_inline { new_key } else { "" });
+    (advice, action(ActionKind::ContinueWorkflow, step))
 }

@@ -38,6 +38,8 @@ pub struct RunFacts {
     pub work: Work,
     pub later_work: Vec<String>,
     pub has_results: bool,
+    /// A failed run that it has invoked, and that must be continued before it.
+    pub comes_first: Option<String>,
     /// The name of an event that it waits for, and the id and the time of the latest one with that name.
     pub latest_event: Option<(String, Option<(String, Timestamp)>)>,
 }

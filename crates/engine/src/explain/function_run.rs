@@ -214,6 +214,16 @@ fn failed(run: &FunctionRun, error: &str, facts: &RunFacts) -> Finding {
         say("Fix the cause, and deploy the app.").strong(),
         action(ActionKind::RerunFunction, run_id),
     );
+    if let Some(invoked) = &facts.comes_first {
+        let first = fix.text(" Then continue the invoked run ").words(run_link(invoked));
+        let then = say("When that has completed, continue this run, which takes over its result.");
+        return finding
+            .can(
+                first.text(" from its failed step."),
+                action(ActionKind::ContinueFunctionRun, invoked),
+            )
+            .can(then, action(ActionKind::ContinueFunctionRun, run_id));
+    }
     if !facts.has_results {
         return finding.can(fix.text(" Then run the function again with the same event."), again);
     }
@@ -326,13 +336,17 @@ fn cannot_reach(run: &FunctionRun, call: &Call, why: &str) -> Finding {
         .text(": ")
         .code(why)
         .text(".");
-    Finding::new(Condition::Stuck, Reason::AppUnreachable, sentence)
-        .know(
-            Level::Info,
-            say(if call.gateway_errors_since > 0 { "The server tries again within a minute. For a limited time, these tries do not count as attempts." } else { "The server tries again each second. These tries do not count as attempts." }),
-        )
-        .todo(say("Start the app. If its address has changed, let it register again."))
-        .since(Timestamp(call.due))
+    let finding = Finding::new(Condition::Stuck, Reason::AppUnreachable, sentence);
+    let finding = match call.gateway_errors_since {
+        0 => finding
+            .know(Level::Info, say("The server tries again each second. These tries do not count as attempts."))
+            .todo(say("Start the app. If its address has changed, let it register again.")),
+        _ => finding
+            .know(Level::Info, say("The server tries again within a minute. For a limited time, these tries do not count as attempts."))
+            .know(Level::Warning, say("A proxy has answered for the app. If it has given up waiting, the step runs with each try."))
+            .todo(say("Start the app. If it is up, make the proxy's timeout longer than the step.")),
+    };
+    finding.since(Timestamp(call.due))
 }
 
 fn fails(run: &FunctionRun, call: &Call, phase: CallPhase, subject: Words) -> Finding {

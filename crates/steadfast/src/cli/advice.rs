@@ -162,7 +162,7 @@ fn for_other_work(action: &Action, target: &Target) -> Option<String> {
         ActionKind::ResumeFunction => {
             own("function resume", &[&named_or(&target.function_id)], &[], target)
         }
-        ActionKind::RerunFunction => own("function rerun", &[&run], &[], target),
+        ActionKind::RerunFunction => own("function replay", &[&run], &[], target),
         ActionKind::CancelFunctionRun => own("function cancel", &[&run], &[], target),
         _ => None,
     }
@@ -331,7 +331,7 @@ mod tests {
             ),
             (ActionKind::RetryFailedJobs, "-ERR", "job retry --exact mail --error=-ERR"),
             (ActionKind::ResumeFunction, "--all", "function resume -- --all"),
-            (ActionKind::RerunFunction, "01K", "function rerun 01K"),
+            (ActionKind::RerunFunction, "01K", "function replay 01K"),
             (ActionKind::CancelFunctionRun, "01K", "function cancel 01K"),
         ] {
             assert_eq!(

@@ -189,7 +189,7 @@ pub(super) async fn act(
     let preview = preview(context, &action).await?;
     remark(&left_out(&preview, forms(verb).2));
     if verb == Verb::Continue && !action.ids.is_empty() && preview.count == 0 {
-        return Err(user_error!("nothing has changed; start the workflow again, or pass --force"));
+        return Err(user_error!("nothing has changed; `steadfast why ID` says what to do"));
     }
     let PreviewBulkActionResponse { count, sample, snapshot, repeated_steps, .. } = preview;
     let mut report = Report { verb, count, sample, repeated_steps, ..Report::default() };
@@ -232,7 +232,7 @@ fn left_out(preview: &PreviewBulkActionResponse, noun: &str) -> String {
     let line = |run: &BulkTarget| printable(&format!("  {}: {}", run.id, run.error)) + "\n";
     let lines = String::from_iter(preview.left_out_sample.iter().map(line));
     format!(
-        "This leaves out {}. --force leaves out none.\n{lines}",
+        "This leaves out {}, unless you pass --force:\n{lines}",
         counted(preview.left_out_count, noun)
     )
 }

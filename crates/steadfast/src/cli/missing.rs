@@ -11,8 +11,6 @@ use proto::temporal::api::workflowservice::v1::{
 use text::mistyped::alike;
 use tonic::{Code, Status};
 
-use super::context::Context;
-
 /// The server's own namespace. It is of no use to people.
 const SYSTEM: &str = "temporal-system";
 /// How many ids are named.
@@ -66,12 +64,6 @@ pub(super) async fn schedules(client: &Client, namespace: &str, id: &str) -> Opt
     };
     let found = client.call(request).await.ok()?.schedules;
     did_you_mean(id, found.iter().map(|found| &*found.schedule_id))
-}
-
-/// Job queues whose names are like this one.
-pub(super) async fn job_queues(context: &Context<'_>, name: &str) -> Option<String> {
-    let queues = client::jobs::all_queues(context).await.ok()?;
-    did_you_mean(name, queues.iter().map(|queue| &*queue.name))
 }
 
 pub(super) fn did_you_mean<'i>(id: &str, ids: impl Iterator<Item = &'i str>) -> Option<String> {

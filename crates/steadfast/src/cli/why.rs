@@ -98,7 +98,7 @@ async fn explained(context: &Context<'_>, asked: &Why) -> Result<(Explanation, T
             if is_missing(&status) && !target.job_queue.is_empty() && target.job_id.is_empty() =>
         {
             let meant =
-                missing::job_queues(context, &target.job_queue).await.map(|it| format!("; {it}"));
+                similar_job_queues(context, &target.job_queue).await.map(|it| format!("; {it}"));
             Err(user_error!("{}{}", context.refusal(&status).await, meant.unwrap_or_default()))
         }
         // The server says which activity of a workflow or which job is not there.
@@ -280,6 +280,12 @@ async fn complete(client: &Client, namespace: &str, why: &Explanation, target: &
     }
 }
 
+/// Job queues whose names are like this one.
+async fn similar_job_queues(context: &Context<'_>, name: &str) -> Option<String> {
+    let queues = client::jobs::all_queues(context).await.ok()?;
+    missing::did_you_mean(name, queues.iter().map(|queue| &*queue.name))
+}
+
 /// An argument of a workflow as JSON, or a word for the user to replace.
 fn argument(payload: &Payload) -> String {
     let is_json = payload.metadata.get("encoding").is_some_and(|kind| kind == "json/plain");
@@ -301,7 +307,7 @@ async fn not_found(context: &Context<'_>, target: &Target, is_any_kind: bool) ->
         _ => None,
     };
     if is_any_kind && meant.is_none() {
-        meant = any_id::similar(context, id).await.or(missing::job_queues(context, id).await);
+        meant = any_id::similar(context, id).await.or(similar_job_queues(context, id).await);
     }
     let list = match what {
         "workflow" | "schedule" => context.command(&format!("{what} list"), &[], &[]),

@@ -1,9 +1,13 @@
 //! Which results a rerun takes over from the run that it repeats (docs/guides/functions.md#rerun-a-function).
 
+use std::collections::BTreeSet;
+
 use proto::steadfast::api::v1::function_step::Kind;
-use proto::steadfast::api::v1::{FunctionRun, FunctionStep};
+use proto::steadfast::api::v1::{FunctionRun, FunctionRunStatus, FunctionStep};
+use serde_json::{Value, json};
 
 use crate::events::functions::Catalog;
+use crate::events::functions::event::{CANCELLED, FAILED, FINISHED};
 use crate::values::formats::functions::KeptStep;
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
@@ -28,6 +32,11 @@ pub(super) fn ended(step: &FunctionStep) -> i64 {
     step.end_time.as_ref().map_or(i64::MAX, |time| Timestamp::from_proto(time).0)
 }
 
+/// Whether a new start would repeat a step that has succeeded.
+pub fn has_results(run: &FunctionRun) -> bool {
+    run.steps.iter().any(|step| step.end_time.is_some() && !step.has_failed)
+}
+
 /// A step that was still being retried is only among the attempts.
 pub fn has_step(run: &FunctionRun, wanted: &str) -> bool {
     run.steps.iter().any(|step| step.id == wanted || step.name == wanted)
@@ -36,7 +45,8 @@ pub fn has_step(run: &FunctionRun, wanted: &str) -> bool {
 
 /// The index of the step that has failed last. `None` if no step has, or if the last failure is only among the attempts.
 fn last_failed(run: &FunctionRun) -> Option<usize> {
-    let failed = run.steps.iter().enumerate().filter(|(_, step)| step.has_failed);
+    // The run that a kept failure comes from has gone on after it.
+    let failed = run.steps.iter().enumerate().filter(|(_, step)| step.has_failed && !step.is_kept);
     let (index, step) = failed.max_by_key(|(_, step)| ended(step))?;
     let of_steps = run.attempts.iter().filter(|attempt| !attempt.step_id.is_empty());
     let mut ends = of_steps.filter_map(|attempt| attempt.end_time.as_ref());
@@ -53,11 +63,28 @@ pub fn later_work(run: &FunctionRun, catalog: &Catalog) -> Vec<String> {
         |step: &&FunctionStep| matches!(step.kind(), Kind::Run | Kind::Invoke | Kind::Fetch);
     let steps = run.steps.iter().filter(has_effects);
     let later = steps.filter(|step| !step.has_failed && !step.is_kept && began(step) >= failed_at);
+    later.map(|step| step.name.clone()).chain(handlers(run, catalog)).collect()
+}
+
+/// The functions that the end of a run triggers, such as `onFailure`.
+fn handlers(run: &FunctionRun, catalog: &Catalog) -> Vec<String> {
+    let (name, status) = match run.status() {
+        FunctionRunStatus::Failed => (FAILED, "Failed"),
+        FunctionRunStatus::Canceled => (CANCELLED, "Cancelled"),
+        _ => return Vec::new(),
+    };
+    let parse = |json: &str| serde_json::from_str::<Value>(json).unwrap_or_default();
+    let (events, error) = (parse(&run.events_json), parse(&run.output_json));
+    let data = json!({
+        "function_id": run.function_id, "run_id": run.id, "_inngest": { "status": status },
+        "error": error, "event": events[0], "events": events,
+    });
+    let now = run.close_time.as_ref().map_or(Timestamp(0), Timestamp::from_proto);
+    let ends = [name, FINISHED].map(|name| json!({ "name": name, "data": data }));
+    let ids = BTreeSet::from_iter(ends.iter().flat_map(|end| catalog.started_by(end, now)));
     // The SDKs register `onFailure` under this id.
-    let handler = format!("{}-failure", run.function_id);
-    let is_handled = run.status() == proto::steadfast::api::v1::FunctionRunStatus::Failed
-        && catalog.function(&handler).is_some();
-    later.map(|step| step.name.clone()).chain(is_handled.then(|| "onFailure".to_owned())).collect()
+    let own = format!("{}-failure", run.function_id);
+    ids.into_iter().map(|id| if id == own { "onFailure" } else { id }.to_owned()).collect()
 }
 
 /// The steps whose results a rerun keeps, in the order of their ends: those that had ended when the chosen one began, and those

@@ -99,6 +99,19 @@ impl Catalog {
         ids.into_iter().filter_map(|id| self.functions.get(id))
     }
 
+    /// The ids of the functions with a trigger that matches this event.
+    pub(crate) fn started_by(&self, event: &serde_json::Value, now: Timestamp) -> Vec<&str> {
+        let (name, mut work) = (event["name"].as_str().unwrap_or_default(), Work::at(now));
+        let parsed = Event { json: event.to_string().into(), ..Event::default() }.parsed();
+        let is_started = |function: &&Arc<Function>| {
+            let mut triggers = function.triggers.iter().filter(|(it, _)| is_covered(name, it));
+            triggers.any(|(_, test)| {
+                test.as_ref().is_none_or(|test| test.matches(&parsed, &mut work) == Ok(true))
+            })
+        };
+        self.triggered_by(name).filter(is_started).map(|function| &*function.id).collect()
+    }
+
     /// The names of the rules that match one of these events, and fail to make a whole workflow id of it. The bus only finds that after its answer.
     /// After them come the rules for which the search has ended too early, each with a note that says so.
     pub fn failing_rules(&self, events: &[Event], now: Timestamp) -> Vec<String> {

@@ -6,5 +6,5 @@ mod steps;
 #[cfg(test)]
 mod tests;
 
-pub use self::plan::{Cut, Plan, Risk, add_repeated};
+pub use self::plan::{Child, Cut, Plan, Risk, add_repeated};
 pub use self::steps::Steps;

@@ -1,6 +1,7 @@
 //! Where a continuation cuts the history, what then runs again, and whether that is safe.
 
 use proto::steadfast::api::v1::RepeatedStep;
+use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::history_event::Attributes;
@@ -41,6 +42,16 @@ pub enum Risk {
     Repeats(Vec<String>),
     /// The parent with this id has got the failure.
     Parent(String),
+    /// The child with this id cannot be continued for this reason, so it would start over.
+    Child(String, String),
+}
+
+/// A child that a continuation would start again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Child {
+    pub initiated_event_id: EventId,
+    pub namespace: String,
+    pub run: WorkflowExecution,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -50,10 +61,9 @@ pub struct Plan {
     pub step: String,
     pub repeated: Vec<RepeatedStep>,
     pub risk: Option<Risk>,
-    /// The first event of `step`, if an ordinary reset to before that does the same.
-    pub reset_before: Option<EventId>,
-    /// Whether a child runs again, with all its own steps.
-    pub repeats_child: bool,
+    /// The last step of the run. Empty without steps.
+    pub last_step: String,
+    pub restarted_children: Vec<Child>,
     /// Whether a step of the small SDK runs again.
     pub repeats_inline: bool,
 }
@@ -85,8 +95,20 @@ impl Step {
         self.outcome == Outcome::Succeeded
     }
 
+    fn is_unfinished(&self) -> bool {
+        matches!(self.outcome, Outcome::Open | Outcome::Failed)
+    }
+
     fn is_named(&self, name: &str) -> bool {
         self.name == name || self.id == name
+    }
+
+    /// History does not show when the code gave up on a step that has not failed, so all work of later tasks counts.
+    fn follows_failure(&self, failed: &Self) -> bool {
+        match failed.outcome {
+            Outcome::Failed => self.follows(failed),
+            _ => self.task > failed.task,
+        }
     }
 
     /// Of the steps that are pending at a cut, the new run gets the results of activities, and all news of other executions.
@@ -111,7 +133,7 @@ impl Steps {
             name => self.named(name).map(|step| (Cut::BeforeTask(step.task), Some(step)))?,
         };
         let again = || self.all.iter().filter(|step| step.runs_again(cut));
-        let is_later = |step: &&Step| failed.iter().any(|failed| step.follows(failed));
+        let is_later = |step: &&Step| failed.iter().any(|failed| step.follows_failure(failed));
         let later = names(self.all.iter().filter(is_later));
         let repeats = names(again().filter(|step| step.has_succeeded() && from_step.is_empty()));
         let risk = match (later.is_empty(), repeats.is_empty()) {
@@ -119,23 +141,33 @@ impl Steps {
             (true, false) => Some(Risk::Repeats(repeats)),
             (true, true) => None,
         };
-        let is_reset = |step: &&Step| cut == Cut::BeforeTask(step.task) && self.is_plain(step.task);
+        let restarted = |step: &Step| {
+            let (namespace, run) = step.child.clone().filter(|_| step.is_unfinished())?;
+            Some(Child { initiated_event_id: step.first, namespace, run })
+        };
         Ok(Plan {
             cut,
             step: step.map(|step| step.name.clone()).unwrap_or_default(),
             repeated: counted(again()),
             risk,
-            reset_before: step.filter(is_reset).map(|step| step.first),
-            repeats_child: again().any(|step| !step.id.is_empty()),
+            last_step: self.all.last().map(|step| step.name.clone()).unwrap_or_default(),
+            restarted_children: again().filter_map(restarted).collect(),
             repeats_inline: again().any(|step| step.kind == Kind::Inline),
         })
+    }
+
+    /// The new run waits for this child, which is continued by itself, and does not start it again.
+    pub fn continue_child(&mut self, child: &Child) {
+        let steps = self.all.iter_mut().filter(|step| step.first == child.initiated_event_id);
+        steps.for_each(|step| step.kind = Kind::ContinuedChild);
     }
 
     fn close(&self) -> Option<&Attributes> {
         self.last_event.as_ref()?.attributes.as_ref()
     }
 
-    /// The step whose failure has ended the run, and those that have failed beside it. Empty if the run was stopped from outside.
+    /// The step whose failure has ended the run, and those that have failed beside it. If no step has failed, those that the code has
+    /// given up, as at a deadline. Empty if the run was stopped from outside.
     fn failed_steps(&self) -> Result<Vec<&Step>, Rejection> {
         let failure = match self.close() {
             Some(Attributes::WorkflowExecutionFailedEventAttributes(a)) => a.failure.as_ref(),
@@ -153,16 +185,20 @@ impl Steps {
         let link = failure.and_then(failure::step);
         let named = link.and_then(|link| failed().rfind(|step| is_in(link, step)));
         let Some(cause) = named.or(failed().max_by_key(|step| step.last)) else {
-            return Ok(Vec::new());
+            let is_given_up = |step: &&Step| step.kind != Kind::Elsewhere && !step.has_succeeded();
+            return Ok(self.all.iter().filter(is_given_up).collect());
         };
         Ok(failed().filter(|step| !step.follows(cause) && !cause.follows(step)).collect())
     }
 
     /// Whether an ordinary reset to this task repeats no step that has succeeded.
     fn is_plain(&self, task: EventId) -> bool {
-        let is_heard =
-            |step: &Step| step.first < task && matches!(step.kind, Kind::Child | Kind::Elsewhere);
-        !self.all.iter().any(|step| step.has_succeeded() && step.last > task && !is_heard(step))
+        let is_heard = |step: &Step| {
+            step.first < task
+                && matches!(step.kind, Kind::Child | Kind::ContinuedChild | Kind::Elsewhere)
+        };
+        let has_results = |step: &Step| step.has_succeeded() || step.kind == Kind::ContinuedChild;
+        !self.all.iter().any(|step| has_results(step) && step.last > task && !is_heard(step))
     }
 
     /// The earliest cut lets changed code begin the failed steps in another way. A later one keeps what has succeeded beside them.
@@ -174,7 +210,7 @@ impl Steps {
         let unfinished = || self.all.iter().filter(is_unfinished);
         // Only the code can begin these again.
         let is_lost = |step: &&Step| match step.kind {
-            Kind::Activity => false,
+            Kind::Activity | Kind::ContinuedChild => false,
             Kind::Child => true,
             _ => step.outcome != Outcome::Open,
         };
@@ -189,10 +225,14 @@ impl Steps {
         let cut = match (first, lost, task) {
             (Some(first), ..) if self.is_plain(first.task) => Cut::BeforeTask(first.task),
             (_, Some(lost), _) => Cut::BeforeTask(lost.task),
-            (None, _, Some(task)) if is_of_code => Cut::BeforeTask(task.completed),
+            // The last task has closed the run.
+            (.., Some(task)) if is_of_code && failed_at == EventId::MAX => {
+                Cut::BeforeTask(task.completed)
+            }
             (.., task) => Cut::AfterEvent(task.map_or(1, |task| task.settled)),
         };
-        (cut, first.or(unfinished().find(|step| step.runs_again(cut))))
+        let goes_on = |step: &&Step| step.runs_again(cut) || step.kind == Kind::ContinuedChild;
+        (cut, first.or(unfinished().find(goes_on)))
     }
 
     fn named(&self, name: &str) -> Result<&Step, Rejection> {

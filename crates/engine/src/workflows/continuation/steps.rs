@@ -16,6 +16,8 @@ pub(super) enum Kind {
     Activity,
     /// The end of its parent ends it, too.
     Child,
+    /// A child that is continued together with its parent.
+    ContinuedChild,
     /// A child that outlasts its parent, a Nexus operation, a signal to another workflow, or a request to cancel one.
     Elsewhere,
     LocalActivity,
@@ -37,6 +39,8 @@ pub(super) struct Step {
     pub(super) name: String,
     /// The workflow id of a child.
     pub(super) id: String,
+    /// The namespace of a child that has started, and the run that has ended it. The run's id is empty while the child is open.
+    pub(super) child: Option<(String, WorkflowExecution)>,
     /// The end of the workflow task that has begun it, and its own first and last event.
     pub(super) task: EventId,
     pub(super) first: EventId,
@@ -58,7 +62,7 @@ impl Step {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Task {
     pub(super) completed: EventId,
-    /// The last event before the next task or the next news of an activity. All of its commands are recorded by then.
+    /// The last event before the next task or the next news of a step that can go on. All of its commands are recorded by then.
     pub(super) settled: EventId,
 }
 
@@ -129,6 +133,27 @@ fn beginning_of(attributes: &A) -> Option<(Kind, String, String)> {
     })
 }
 
+/// The first event of the child that an event is about, if that child has started and has not completed.
+fn child_of(attributes: &A) -> Option<(EventId, (String, WorkflowExecution))> {
+    let (first, namespace, run) = match attributes {
+        A::ChildWorkflowExecutionStartedEventAttributes(a) => {
+            let run = WorkflowExecution { run_id: String::new(), ..a.workflow_execution.clone()? };
+            (a.initiated_event_id, &a.namespace, run)
+        }
+        A::ChildWorkflowExecutionFailedEventAttributes(a) => {
+            (a.initiated_event_id, &a.namespace, a.workflow_execution.clone()?)
+        }
+        A::ChildWorkflowExecutionTimedOutEventAttributes(a) => {
+            (a.initiated_event_id, &a.namespace, a.workflow_execution.clone()?)
+        }
+        A::ChildWorkflowExecutionTerminatedEventAttributes(a) => {
+            (a.initiated_event_id, &a.namespace, a.workflow_execution.clone()?)
+        }
+        _ => return None,
+    };
+    Some((first, (namespace.clone(), run)))
+}
+
 fn unsettles(attributes: &A) -> bool {
     matches!(
         attributes,
@@ -137,6 +162,9 @@ fn unsettles(attributes: &A) -> bool {
             | A::ActivityTaskCompletedEventAttributes(_)
             | A::ActivityTaskFailedEventAttributes(_)
             | A::ActivityTaskTimedOutEventAttributes(_)
+            | A::ChildWorkflowExecutionFailedEventAttributes(_)
+            | A::ChildWorkflowExecutionTimedOutEventAttributes(_)
+            | A::ChildWorkflowExecutionTerminatedEventAttributes(_)
             | A::WorkflowExecutionFailedEventAttributes(_)
             | A::WorkflowExecutionTimedOutEventAttributes(_)
             | A::WorkflowExecutionTerminatedEventAttributes(_)
@@ -172,6 +200,7 @@ impl Steps {
             kind,
             name,
             id,
+            child: None,
             task,
             first,
             last: EventId::MAX,
@@ -182,6 +211,11 @@ impl Steps {
     }
 
     fn add_other(&mut self, id: EventId, attributes: &A) {
+        if let Some((first, child)) = child_of(attributes)
+            && let Ok(index) = self.all.binary_search_by_key(&first, |step| step.first)
+        {
+            self.all[index].child = Some(child);
+        }
         if let Some(beginning) = beginning_of(attributes) {
             self.begin(id, beginning);
         } else if let Some((first, outcome)) = end_of(attributes)

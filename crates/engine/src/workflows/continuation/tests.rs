@@ -59,21 +59,23 @@ fn repeated(plan: &Plan) -> String {
 
 #[test]
 fn only_what_has_not_succeeded_runs_again() {
-    for (words, cut, again, is_reset) in [
-        ("task +a a. task +b b! task fail", Cut::BeforeTask(5), "b", true),
-        ("task +a a! task +a a! task fail", Cut::BeforeTask(5), "a", true),
-        ("task +a a! task +b b. task +c c! task fail", Cut::BeforeTask(8), "c", true),
-        ("task +a +b a! b! task fail", Cut::BeforeTask(2), "a b", true),
-        ("task +a +b b! a. task fail", Cut::AfterEvent(4), "b", false),
-        ("task +a +b a. task +c c. b! task fail", Cut::AfterEvent(7), "b", false),
-        ("task +a +b a. task *c c! b. task fail", Cut::BeforeTask(6), "c", false),
-        ("task +a a. task fail", Cut::BeforeTask(5), "", false),
-        ("task +a +b a. timeout", Cut::AfterEvent(4), "b", false),
-        ("timeout", Cut::AfterEvent(1), "", false),
+    for (words, cut, again) in [
+        ("task +a a. task +b b! task fail", Cut::BeforeTask(5), "b"),
+        ("task +a a! task +a a! task fail", Cut::BeforeTask(5), "a"),
+        ("task +a a! task +b b. task +c c! task fail", Cut::BeforeTask(8), "c"),
+        ("task +a +b a! b! task fail", Cut::BeforeTask(2), "a b"),
+        ("task +a +b b! a. task fail", Cut::AfterEvent(4), "b"),
+        ("task +a +b a. task +c c. b! task fail", Cut::AfterEvent(7), "b"),
+        ("task +a +b a. task *c c! b. task fail", Cut::BeforeTask(6), "c"),
+        ("task +a a. task fail", Cut::BeforeTask(5), ""),
+        ("task +a a. task +b task fail", Cut::BeforeTask(5), "b"),
+        ("task +a +b a. task fail", Cut::BeforeTask(6), "b"),
+        ("task +a +b a. timeout", Cut::AfterEvent(4), "b"),
+        ("timeout", Cut::AfterEvent(1), ""),
     ] {
         let plan = history(words).plan("").unwrap();
-        let found = (plan.cut, repeated(&plan), plan.reset_before.is_some(), plan.risk);
-        assert_eq!(found, (cut, again.to_owned(), is_reset, None), "{words}");
+        let found = (plan.cut, repeated(&plan), plan.risk);
+        assert_eq!(found, (cut, again.to_owned(), None), "{words}");
     }
 }
 
@@ -86,6 +88,12 @@ fn work_after_the_failure_is_a_risk_from_any_step() {
             Some(Risk::LaterWork(vec!["release".to_owned()]))
         );
     }
+}
+
+#[test]
+fn work_after_a_step_that_the_code_has_given_up_is_a_risk() {
+    let saga = history("task +reserve reserve. task +pay task +release release. task fail");
+    assert_eq!(saga.plan("").unwrap().risk, Some(Risk::LaterWork(vec!["release".to_owned()])));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use proto::steadfast::api::v1::BulkAction;
 use proto::steadfast::api::v1::bulk_action::Verb;
 
 use crate::cli::context::Context;
-use crate::cli::error::Result;
+use crate::cli::error::{Result, user_error};
 use crate::cli::many::{act, work_filter};
 use crate::config::calling::Filter;
 use crate::config::workflow_command::ContinueWorkflows;
@@ -22,6 +22,10 @@ pub(super) async fn continue_all(
         (Some(of_type), Some(query)) => format!("{of_type} AND ({query})"),
         (of_type, query) => of_type.or(query).unwrap_or_default(),
     };
+    let has_filter = !workflow_query.is_empty() || asked.after.or(asked.before).is_some();
+    if asked.ids.is_empty() && !asked.all && !has_filter {
+        return Err(user_error!("name a workflow, or pass a filter or --all"));
+    }
     let action = BulkAction {
         verb: Verb::Continue.into(),
         ids: asked.ids.clone(),

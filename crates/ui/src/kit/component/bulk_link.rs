@@ -16,6 +16,12 @@ pub(crate) fn for_runs(view: &View, function_id: &str, act: &str, list: &Values)
     parameters.after(&view.link(["start-bulk-action"]))
 }
 
+/// The same for a replay from the failed steps.
+pub(crate) fn to_continue_runs(view: &View, function_id: &str, list: &Values) -> String {
+    let parameters = parameters("replay", "status", list).with("function", function_id);
+    parameters.with("from", "failed").after(&view.link(["start-bulk-action"]))
+}
+
 /// The filter of a list, and its tab if the act can apply to that.
 fn parameters(act: &str, tab: &str, list: &Values) -> Values {
     let state = list.get(tab).to_lowercase();

@@ -87,17 +87,12 @@ fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str
             (bulk_link::for_jobs(view, job_queue, "retry-all", &with_error), "Retry these…")
         }
         Reason::FunctionFails if problem.level() == Level::Error && !error.is_empty() => (
-            bulk_link::for_runs(view, function_id, "replay", &with_error.with("status", "Failed")),
-            "Rerun these…",
+            bulk_link::to_continue_runs(view, function_id, &with_error.with("status", "Failed")),
+            "Continue these…",
         ),
         Reason::TimedOut if !function_id.is_empty() && !error.is_empty() => (
-            bulk_link::for_runs(
-                view,
-                function_id,
-                "replay",
-                &with_error.with("status", "Canceled"),
-            ),
-            "Rerun these…",
+            bulk_link::to_continue_runs(view, function_id, &with_error.with("status", "Canceled")),
+            "Continue these…",
         ),
         Reason::Failed | Reason::TimedOut if !query.is_empty() => {
             (bulk_link::for_workflows(view, query), "Continue these…")

@@ -43,8 +43,8 @@ pub(super) async fn start(view: View, mut typed: Typed) -> Result<Response, Fail
         let given =
             Values::default().with("reason", typed.get("reason")).with("request", typed.get("job"));
         let given = given.with("shown", typed.get("shown"));
-        return bulk_action::start(&view, Asked::of_workflows(&selection.filter(false), given))
-            .await;
+        let asked = Asked::of_workflows(&selection.filter(false), given);
+        return bulk_action::start_unless_fewer(&view, asked).await;
     }
     if !typed.has("more")
         && let Some(response) = try_start(&view, &mut typed).await?

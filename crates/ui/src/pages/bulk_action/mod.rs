@@ -8,7 +8,7 @@ pub(super) mod words;
 use axum::response::Response;
 
 pub(super) use self::act::Asked;
-pub(super) use self::page::{form, start};
+pub(super) use self::page::{form, start, start_unless_fewer};
 use crate::kit::account::WRITE;
 use crate::kit::api::Failure;
 pub(crate) use crate::kit::component::bulk_link::{for_jobs, for_runs};

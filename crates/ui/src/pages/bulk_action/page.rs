@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::kit::api::Failure;
 use crate::kit::component::form::{Typed, buttons, hidden, once, request_id};
-use crate::kit::component::{name, none, work_filter};
+use crate::kit::component::{name, none, work_filter, workflow_address};
 use crate::kit::listing::{from_hex, to_hex};
 use crate::kit::values::Values;
 use crate::kit::view::View;
@@ -67,6 +67,16 @@ pub(crate) async fn start(view: &View, asked: Asked) -> Result<Response, Failure
     };
     let _ = timeout(wait_max, until_it_ends(view, &job_id)).await;
     Ok(Redirect::to(&view.link(["batch-operations", &job_id])).into_response())
+}
+
+/// For a form that has counted without a preview. If the action takes fewer than it has shown, the visitor sees which first.
+pub(crate) async fn start_unless_fewer(view: &View, asked: Asked) -> Result<Response, Failure> {
+    let typed = Typed::from(asked.values.clone());
+    let preview = count(view, &asked.action(view)?, "").await?;
+    match typed.parsed::<i64>("shown").is_some_and(|shown| preview.count < shown) {
+        true => show(view, &asked, &typed).await,
+        false => start(view, asked).await,
+    }
 }
 
 async fn until_it_ends(view: &View, id: &str) {
@@ -152,13 +162,20 @@ async fn show(view: &View, asked: &Asked, typed: &Typed) -> Result<Response, Fai
                 @if is_final(&action) { b { "This cannot be undone. " } }
                 (effect(&action))
             }
+            @if action.force && (asked.act == Act::Continue || action.from_failed_step) {
+                p.note.is-bad id="forced" {
+                    b { "This is forced. " }
+                    "It also takes the runs whose later work may have undone earlier steps, and those that repeat steps."
+                }
+            }
             (typed.problem())
             (backlogs)
             @if let Some(preview) = &preview { (left_out(view, asked, &action, preview)) }
             @match (&preview, &more) {
                 (None, _) => (none("The filter cannot be read", "Correct it below.")),
                 (Some(preview), None) if preview.count == 0 => {
-                    (none("Nothing to do", format!("No {} matches.", noun(&action))))
+                    @let other = if preview.left_out_count > 0 { "other " } else { "" };
+                    (none("Nothing to do", format!("No {other}{} matches.", noun(&action))))
                 }
                 (Some(preview), more) => div.cols.main {
                     div.flow {
@@ -198,7 +215,11 @@ fn left_out(
                 p { "This leaves out " (counted(preview.left_out_count, noun(action))) ". " a href=(forced) { "Include all" } }
                 ul {
                     @for run in &preview.left_out_sample {
-                        li { span.id { (name::id(&run.id, 200)) } ": " (name::shown(&run.error, 300)) }
+                        @let address = match asked.act {
+                            Act::Continue => workflow_address(view, &run.id, &run.run_id),
+                            _ => view.link(["function-runs", run.id.as_str()]),
+                        };
+                        li { a.id href=(address) { (name::id(&run.id, 200)) } ": " (name::shown(&run.error, 300)) }
                     }
                 }
             }
@@ -269,6 +290,9 @@ fn confirmation(
             @if asked.act == Act::Replay && !action.from_failed_step {
                 p { a href=(asked.pinned(action).with("from", "failed").after(&asked.path(view))) { "Continue from the failed step instead" } }
                 (typed.text("step", "From the step", "The steps before it keep their results. Empty: all steps run again."))
+            }
+            @if action.from_failed_step {
+                p { a href=(asked.pinned(action).without(&["from"]).after(&asked.path(view))) { "Start over instead" } }
             }
             (typed.text("reason", "Reason", "Optional. The audit log keeps it."))
             (buttons(class, &title(action, Some(preview.count)), &list_address(view, action)))

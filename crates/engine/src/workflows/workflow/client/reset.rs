@@ -89,7 +89,8 @@ pub fn reset(
 ) -> Result<ResetOutcome, Rejection> {
     let request = &input.request;
     let (reason, request_id) = (request.reason.clone(), request.request_id.clone());
-    if input.is_continuation && current.is_some_and(|run| run.run_id != base.run_id) {
+    // Without a current run, a later one has expired before this failure.
+    if input.is_continuation && current.is_none_or(|run| run.run_id != base.run_id) {
         return Err(Rejection::FailedPrecondition(HAS_LATER_RUN.to_owned()));
     }
     let new_run = open(base, current, input, now, env)?;
@@ -164,7 +165,9 @@ fn open(
     if !excluded.everything {
         // A closed run buffers what it still hears of its Nexus operations.
         let own_waiting = base.buffered_events().cloned();
-        reapply(&mut step, tail.into_iter().chain(own_waiting), true, &excluded);
+        let own = tail.into_iter().chain(own_waiting);
+        let own = own.filter(|event| !(is_continuation && is_failure_of_child(event)));
+        reapply(&mut step, own, true, &excluded);
         reapply(&mut step, successors.into_iter().chain(waiting), false, &excluded);
     }
     if let Some(signal) = stream_marks {
@@ -181,6 +184,18 @@ fn open(
     }
     let (record, effects) = step.into_new_run_parts();
     Ok(NewRun { state, copied, record, effects })
+}
+
+/// A continuation asks such a child again, because it may have been continued, too.
+fn is_failure_of_child(event: &HistoryEvent) -> bool {
+    matches!(
+        event.attributes,
+        Some(
+            Attributes::ChildWorkflowExecutionFailedEventAttributes(_)
+                | Attributes::ChildWorkflowExecutionTimedOutEventAttributes(_)
+                | Attributes::ChildWorkflowExecutionTerminatedEventAttributes(_)
+        )
+    )
 }
 
 /// The events that a reset takes over from a run that continued the one that is reset.

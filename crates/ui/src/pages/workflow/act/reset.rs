@@ -1,9 +1,11 @@
 //! Reset: a new run begins with what happened before a step, and goes on from there.
 
 use crate::kit::api::Failure;
+use crate::kit::component::bulk_link::for_workflows;
 use crate::kit::component::form::{Typed, once, request_id};
 use crate::kit::component::payload::{first_value, inline, text};
 use crate::kit::component::{execution_failure, icon, st, style};
+use crate::kit::listing::filter::quoted;
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::counted;
@@ -113,9 +115,8 @@ pub(super) async fn show(view: View, target: Target, typed: Typed) -> Result<Res
             }
         }
     };
-    let risk = risk(view, target).await;
     let effect = html! {
-        @if !risk.is_empty() { p.note.is-bad id="risk" { b { "It may be safer to start again. " } (risk) } }
+        (safer_way(view, target).await)
         p.note {
             "A new run starts with everything that happened before the point you choose, and continues from there. "
             @if workflow.close.is_some() { "The old run is left as it is." } @else {
@@ -166,15 +167,29 @@ pub(super) async fn show(view: View, target: Target, typed: Typed) -> Result<Res
     Ok(page(view, Some(target), "Continue from where?", &effect, &typed, &form).await)
 }
 
-/// What speaks against a continuation from the failed step. Empty for a run that has not failed.
-async fn risk(view: &View, target: &Target) -> String {
+/// What is safer than a reset. Nothing for a run that has not failed.
+async fn safer_way(view: &View, target: &Target) -> Markup {
     let request = PreviewContinuationRequest {
         namespace: view.namespace.clone(),
         workflow_id: target.id.clone(),
         run_id: target.run_id.clone(),
         ..Default::default()
     };
-    view.call(request).await.ok().and_then(|it| it.continuation).unwrap_or_default().risk
+    let continuation = for_workflows(view, &format!("WorkflowId = {}", quoted(&target.id)));
+    html! {
+        @match view.call(request).await.map(|it| it.continuation.unwrap_or_default().risk) {
+            Ok(risk) if risk.is_empty() => p.note.is-run id="continue" {
+                a href=(continuation) { "Continue from the failed step" } " keeps all steps that have succeeded."
+            },
+            Ok(risk) => p.note.is-bad id="risk" {
+                b { "A reset may do harm. " } (risk) " " a href=(target.address(view)) { "See what to do" }
+            },
+            Err(failure) if failure.is_already_there() => p.note.is-bad id="risk" {
+                b { "This workflow has a later run, " } "which may have done the work."
+            },
+            Err(_) => {}
+        }
+    }
 }
 
 fn radio(event_id: i64, chosen: i64, name: &str) -> Markup {
