@@ -20,14 +20,15 @@ use node::visibility::{
 use proto::steadfast::api::v1::{Problem, Reason};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
+use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionRequest;
 use serde::{Deserialize, Serialize};
-use store::{Column, Comparison, Filter, OrderBy, SearchAttributeType, Value};
+use store::{Column, Comparison, ExecutionKey, Filter, OrderBy, SearchAttributeType, Value};
 use uuid::Uuid;
 
 use super::context::{Diagnosis, Inquiry};
 use super::job_queues::JobProblems;
 use super::orphans::orphans;
-use crate::{Caller, Frontend, Metadata, WireError};
+use crate::{Caller, Frontend, Metadata, WireError, own_call};
 
 /// If the store refuses to count all errors at once, it counts them for this many workflow types and activities.
 const SPLIT_MAX: usize = 50;
@@ -144,6 +145,10 @@ fn work_type_of(kind: ProblemKind, group: &Group) -> WorkType {
         ProblemKind::FailedFunctions => Category::Function.named(&group.workflow_type),
         _ => Category::WorkflowType.named(&group.workflow_type),
     }
+}
+
+fn execution_of(key: &ExecutionKey) -> WorkflowExecution {
+    WorkflowExecution { workflow_id: key.id.to_string(), run_id: key.run_id.to_string() }
 }
 
 fn attribute(name: &str) -> Column {
@@ -415,25 +420,33 @@ impl Diagnosis<'_> {
         Ok(problems)
     }
 
-    /// The first failed run that is still the latest of its workflow id. Without one, later runs have taken over all of that work.
+    /// The first failed run that is still the latest of its workflow id, or else the last one. `None` if that has been reset or
+    /// continued, so that nothing is left to do. A retry or a new start alone must not hide an error.
     async fn first_latest(self, filter: &Filter) -> Result<Option<WorkflowExecution>, WireError> {
         let order = [OrderBy { column: Column::CloseTime, descending: false }];
-        let (store, mut after) = (&self.frontend.node.store, None::<Vec<u8>>);
+        let (store, mut after, mut last) = (&self.frontend.node.store, None::<Vec<u8>>, None);
         // Usually it is the very first.
-        for (index, size) in [1].into_iter().chain([UNDONE_PAGE; UNDONE_PAGES_MAX]).enumerate() {
+        for size in [1].into_iter().chain([UNDONE_PAGE; UNDONE_PAGES_MAX]) {
             let page =
                 store.list(self.namespace.id, filter, &order, after.as_deref(), size).await?;
-            let is_last = index == UNDONE_PAGES_MAX && page.next.is_some();
-            if let Some((key, _)) = page.rows.iter().find(|(_, row)| row.current || is_last) {
-                let (workflow_id, run_id) = (key.id.to_string(), key.run_id.to_string());
-                return Ok(Some(WorkflowExecution { workflow_id, run_id }));
+            let latest = page.rows.iter().find(|(_, row)| row.current);
+            last = latest.or(page.rows.last()).map(|(key, _)| execution_of(key)).or(last);
+            if latest.is_some() {
+                break;
             }
             after = page.next;
             if after.is_none() {
-                break;
+                return Ok(if self.is_reset(last.clone()).await { None } else { last });
             }
         }
-        Ok(None)
+        Ok(last)
+    }
+
+    async fn is_reset(self, execution: Option<WorkflowExecution>) -> bool {
+        let namespace = self.namespace.name.to_string();
+        let request = DescribeWorkflowExecutionRequest { namespace, execution };
+        let described = own_call::call(self.frontend, request).await.unwrap_or_default();
+        described.workflow_extended_info.is_some_and(|it| !it.reset_run_id.is_empty())
     }
 
     fn is_expected(self, kind: ProblemKind, group: &Group) -> bool {
@@ -509,11 +522,7 @@ impl Diagnosis<'_> {
         let page = store.list(self.namespace.id, &filter, &order, None, 1).await?;
         Ok(page.rows.into_iter().next().map(|(key, row)| {
             let at = if by == Column::CloseTime { row.close_time } else { None };
-            let execution = WorkflowExecution {
-                workflow_id: key.id.to_string(),
-                run_id: key.run_id.to_string(),
-            };
-            (execution, Timestamp(at.unwrap_or(row.start_time)))
+            (execution_of(&key), Timestamp(at.unwrap_or(row.start_time)))
         }))
     }
 }
