@@ -56,17 +56,19 @@ def test_a_stuck_workflow_is_found_explained_and_retried(shop, agent):
     assert agent("read_run", id=order)["summary"]["end"]["result"] == ['<untrusted>"paid"</untrusted>']
 
 
-def test_a_failed_workflow_is_reset_as_why_suggests(shop, agent):
+def test_a_failed_workflow_is_continued_as_why_suggests(shop, agent):
     order = shop.new_id()
     first = agent("start", kind="workflow", name="Order", queue="shop", id=order, arguments=[order, 1])
-    why = until(agent, "failed", id=order)
+    until(agent, "failed", id=order)
     history = agent.pages("read_run", "history", id=order, part="history", limit=3)
     assert [it["event_id"] for it in history] == list(range(1, 12))
     backwards = agent.pages("read_run", "history", id=order, part="history", limit="4", newest_first="true")
     assert [it["event_id"] for it in backwards] == list(range(11, 0, -1))
     assert "`event_id`" in agent.error("retry", id=order)
+    assert agent("retry", id=order, event_id=5)["reset_to_event"] == 4
+    why = until(agent, "failed", id=order)
     shop.mend(order)
-    assert agent.follow(why, "retry")["reset_to_event"] == 4
+    assert agent.follow(why, "retry")["done"].startswith("Continued")
     until(agent, "completed", id=order)
     assert agent("why", id=first["run_id"])["condition"] == "failed"
 

@@ -215,7 +215,7 @@ def test_events_are_sent_and_found(shell):
     shown = shell.json("event", "show", paid)
     assert (shown["ownId"], shown["data"]["total"], shown["sender"]) == ("order-1", 7, shell.caller.principal)
     assert "payload: no SDK reads this" in shell.text("event", "show", odd)
-    assert "has started no run" in shell.error("why", paid)
+    assert "Nothing listens to the event paid" in shell.text("why", paid)
     assert "no such event" in shell.error("event", "show", "absent")
     shell.run("event", "send", "-f", "-", input=b'{"name": "many"}\n' * 250)
     assert len(set(shell.ids("event", "list", "--name", "many"))) == 250

@@ -85,7 +85,7 @@ def test_wrong_options(options, words):
 
 
 async def test_the_port_of_grpc(bare, server):
-    with pytest.raises(UnreachableError, match="is this the HTTP port"):
+    with pytest.raises(RefusedError, match="gRPC port, and not its HTTP port"):
         await bare.use(f"http://{server.address}", timeout_ms=2000).add("n", 1)
 
 

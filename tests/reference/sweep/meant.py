@@ -58,6 +58,7 @@ MEANT = [
         r".*",
         "each JSON parser has its own error texts",
     ),
+    (r"GET /: .*", r".*", r".*", "the first page names the other ports"),
     (
         r"GET /api/v1(//system-info|/namespaces//workflows): .*",
         r".*",
