@@ -19,7 +19,7 @@ const MOVE = 'reconnect';
 /**
  * @typedef {{ code: string, message: string }} Refusal
  * @typedef {{ apiKey?: string | (() => string | Promise<string>), tls?: import('node:tls').ConnectionOptions }} Credentials
- * @typedef {{ socket?: WebSocket, tcp?: import('node:net').Socket }} Attempt
+ * @typedef {{ socket?: WebSocket, tcp?: { bytesRead: number } }} Attempt
  *
  * @typedef {object} Listener
  * @property {(isMove: boolean) => void} opened The open calls must be sent again.
@@ -129,7 +129,10 @@ class Link {
     const { socket } = attempt;
     /** @type {string | undefined} */
     let failure;
-    socket.on('upgrade', (/** @type {import('node:http').IncomingMessage} */ response) => (attempt.tcp = response.socket));
+    // Bun's WebSocket does not show its TCP socket, so there only whole frames count.
+    const frames = (attempt.tcp = { bytesRead: 0 });
+    if (process.versions.bun) for (const event of ['message', 'ping', 'pong']) socket.on(event, () => frames.bytesRead++);
+    else socket.on('upgrade', (/** @type {import('node:http').IncomingMessage} */ response) => (attempt.tcp = response.socket));
     socket.on('open', () => this.#connected(attempt));
     socket.on('message', (/** @type {Buffer} */ data) => attempt === this.#open && this.#listener.received(data.toString()));
     socket.on('ping', (/** @type {Buffer} */ data) => attempt === this.#open && data.toString() === MOVE && this.#askedToMove());
