@@ -15,6 +15,8 @@ const TICK_MS = 1000;
 const REPEAT_PAUSE_MS = 1000;
 /** The server keeps a session for an hour. A later repeat could add a job twice. */
 const REPEAT_MAX_MS = 30 * 60_000;
+/** An outage is printed when it has lasted so long, because programs swallow errors. A restart of the server is shorter. */
+const WARNING_TICKS = 5;
 const ADDS = ['add', 'addMany'];
 /** These reads compare the time with deadlines that the server has set by its own clock. */
 const IN_REAL_TIME = ['describe', 'deduplication', 'groups'];
@@ -40,6 +42,9 @@ class Connection {
   /** From the loss of the socket, or the first attempt that fails, until it is open. */
   #isAway = false;
   #hasBeenOpen = false;
+  #awayTicks = 0;
+  /** From the first report that the server takes no changes, such as on a full disk, until it takes one. */
+  #isRefusing = false;
   #isSandbox;
 
   constructor({ url, namespace, apiKey, tls, timeoutMs, isSandbox = false }) {
@@ -107,7 +112,7 @@ class Connection {
       const id = ++this.#lastId;
       const text = `"id":${id},"queue":${JSON.stringify(queue.toWellFormed())},"op":"${op}","args":${args}}`;
       const now = clock.isFake() && !IN_REAL_TIME.includes(op) ? Math.floor(Date.now()) : undefined;
-      const call = { op, text, now, resolve, reject, patience, isSent: false, isRepeat: false, awayTicks: 0, unavailableSince: undefined, timer: undefined, repeat: undefined };
+      const call = { op, text, now, resolve, reject, patience, isSent: false, isRepeat: false, awayTicks: 0, sentAt: undefined, unavailableSince: undefined, timer: undefined, repeat: undefined };
       const { commandTimeoutMs } = patience;
       if (commandTimeoutMs) call.timer = clock.setTimeout(() => this.#end(id).reject(new Error('Command timed out')), commandTimeoutMs);
       this.#calls.set(id, call);
@@ -130,6 +135,7 @@ class Connection {
   #send(call) {
     if (!this.isOpen) return;
     clock.clearTimeout(call.repeat);
+    call.sentAt ??= clock.realNow();
     if (call.now !== this.#outboxNow || this.#outboxLength + call.text.length > FRAME_LENGTH) this.#flush();
     if (this.#outbox.length === 0) clock.setImmediate(() => this.#flush());
     this.#outbox.push((call.isSent ? '{"again":true,' : '{') + call.text);
@@ -158,8 +164,14 @@ class Connection {
       // A worker asks again at once, whatever the refusal is.
       else if (error && call.op === 'take') clock.setTimeout(this.#end(id).reject, REPEAT_PAUSE_MS, new Refusal(error));
       else if (error) this.#end(id).reject(new Refusal(error));
-      else this.#end(id).resolve(result);
+      else this.#resolve(id, result);
     }
+  }
+
+  #resolve(id, result) {
+    const call = this.#end(id);
+    if (call.unavailableSince !== undefined || ADDS.includes(call.op)) this.#isRefusing = false;
+    call.resolve(result);
   }
 
   #end(id) {
@@ -179,7 +191,20 @@ class Connection {
   }
 
   #repeatLater(id, call, why) {
-    if (this.#outlasts(id, call, why)) call.repeat = clock.setTimeout(() => this.#calls.has(id) && this.#send(call), REPEAT_PAUSE_MS).unref();
+    if (!this.#outlasts(id, call, why)) return;
+    // The server holds a call for a while before it gives up. Calls for a job or an event are meant to wait.
+    const waitedMs = clock.realNow() - (this.#unconfirmed.has(id) ? call.sentAt : call.unavailableSince);
+    if (waitedMs >= WARNING_TICKS * TICK_MS) this.#reportRefusals(why);
+    if (waitedMs >= call.patience.refusedLimitMs(this.#runsJobs())) return this.#end(id).reject(unreachable(why));
+    call.repeat = clock.setTimeout(() => this.#calls.has(id) && this.#send(call), REPEAT_PAUSE_MS).unref();
+  }
+
+  #reportRefusals(why) {
+    if (this.#isRefusing) return;
+    this.#isRefusing = true;
+    const message = `Steadfast at ${this.origin} cannot take calls: ${why}`;
+    process.emitWarning(message, { code: 'STEADFAST_UNAVAILABLE' });
+    for (const user of [...this.#users]) user.report(unreachable(message));
   }
 
   #refused(refusal) {
@@ -192,7 +217,7 @@ class Connection {
   #sendAll() {
     [this.#outbox, this.#outboxLength, this.#flushAt] = [[], 0, Infinity];
     for (const call of this.#calls.values()) {
-      call.awayTicks = 0;
+      [call.awayTicks, call.sentAt] = [0, undefined];
       this.#send(call);
     }
     this.#flush();
@@ -255,7 +280,9 @@ class Connection {
 
   /** Counts ticks and not time, because a job may keep this thread busy for long. */
   #tick() {
+    this.#awayTicks = this.isOpen ? 0 : this.#awayTicks + 1;
     if (this.isOpen) return;
+    if (this.#awayTicks === WARNING_TICKS) process.emitWarning(`${this.#why()}. No job is added or runs until it is back.`, { code: 'STEADFAST_UNAVAILABLE' });
     const runsJobs = this.#runsJobs();
     this.#giveUp(
       () => unreachable(this.#why()),

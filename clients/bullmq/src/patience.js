@@ -5,6 +5,8 @@ const clock = require('./clock');
 const PRODUCER_MS = 30_000;
 /** ioredis gives up after about so long, with BullMQ's defaults. */
 const PRODUCER_IN_JOB_MS = 5 * 60_000;
+/** Long enough for a shard to move to another node. */
+const HASTY_MS = 5000;
 /** Each client of ioredis has this `maxRetriesPerRequest`, unless it is given another. */
 const RETRIES_DEFAULT = 20;
 
@@ -62,6 +64,15 @@ class Patience {
   limitMs(runsJobs) {
     const countsAttempts = this.#options.maxRetriesPerRequest === null || this.#retriesMax !== undefined;
     return this.#timeoutMs ?? (countsAttempts ? Infinity : runsJobs ? PRODUCER_IN_JOB_MS : PRODUCER_MS);
+  }
+
+  /**
+   * The same for a server that is there, but cannot store the call. Redis would fail it, whatever the options say about outages.
+   * @param {boolean} runsJobs
+   */
+  refusedLimitMs(runsJobs) {
+    if (this.refusesOffline || this.#retriesMax !== undefined) return Math.min(HASTY_MS, this.#timeoutMs ?? Infinity);
+    return this.#timeoutMs ?? (runsJobs ? PRODUCER_IN_JOB_MS : PRODUCER_MS);
   }
 
   get #retriesMax() {

@@ -1,8 +1,10 @@
 'use strict';
 // Who waits for a server that is away, and who fails fast.
 const assert = require('node:assert/strict');
+const { on, once } = require('node:events');
 const { describe, test } = require('node:test');
 const Redis = require('ioredis');
+const { WebSocketServer } = require('ws');
 const { steadfast } = require('..');
 const { Patience } = require('../src/patience');
 const { eventually, next, scene, startProxy } = require('./support');
@@ -147,4 +149,36 @@ test('how long a producer waits', () => {
   assert.deepEqual(limits({ maxRetriesPerRequest: 20 }), [30_000, 300_000]);
   assert.deepEqual(limits({ maxRetriesPerRequest: null }), [Infinity, Infinity]);
   assert.deepEqual(limits({ maxRetriesPerRequest: null }, 2000), [2000, 2000]);
+});
+
+/** A server that cannot store anything. */
+async function refusingServer(t) {
+  const server = new WebSocketServer({ host: '127.0.0.1', port: 0 });
+  await once(server, 'listening');
+  const refusal = ({ id }) => ({ id, error: { code: 'unavailable', message: 'the disk is full' } });
+  server.on('connection', (socket) => socket.on('message', (text) => socket.send(JSON.stringify(JSON.parse(text).calls.map(refusal)))));
+  t.after(() => server.close());
+  return `http://127.0.0.1:${server.address().port}`;
+}
+
+async function printed(pattern) {
+  for await (const [{ message }] of on(process, 'warning')) if (pattern.test(message)) return;
+}
+
+describe('a client that cannot work says so', { concurrency: true }, () => {
+  test('a full disk is emitted and printed, and fails an add that asks for quick failure', async (t) => {
+    const { queueOf } = scene(t, steadfast({ url: await refusingServer(t) }));
+    const queue = queueOf('mail', { connection: { maxRetriesPerRequest: 1 } });
+    const [[error]] = await Promise.all([next(queue, 'error'), printed(/the disk is full/), assert.rejects(queue.add('a', {}), /the disk is full/)]);
+    assert.match(error.message, /cannot take calls: the disk is full/);
+  });
+
+  test('a missing server is printed, although the program swallows the error', async (t) => {
+    quiet(scene(t, steadfast({ url: 'http://127.0.0.1:2' })).worker(async () => {}));
+    await printed(/127.0.0.1:2 cannot be reached/);
+  });
+});
+
+test('no option lets a producer wait for ever while the server refuses its call', () => {
+  assert.deepEqual([false, true].map((runsJobs) => new Patience({ maxRetriesPerRequest: null }).refusedLimitMs(runsJobs)), [30_000, 300_000]);
 });
