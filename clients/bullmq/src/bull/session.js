@@ -2,6 +2,7 @@
 // What one queue of Bull has in place of its three connections to Redis.
 const { openBackend } = require('../adapter');
 const { closed } = require('../errors');
+const { noteQueueOfBull } = require('../redis/keys');
 const { standIn } = require('../redis/stand-in');
 const { Events, emitSafely } = require('./events');
 const { Locks } = require('./locks');
@@ -44,6 +45,7 @@ class Session {
     const options = { prefix: keyPrefix, connection: this.#redis, lockDuration: settings.lockDuration };
     // A backend guards the `processJob` of its owner, and expects BullMQ's arguments there. The taker has a check of its own.
     const backend = openBackend({ processJob() {} }, String(name ?? ''), options, role);
+    noteQueueOfBull(backend.qualifiedName);
     this.#backends.push(backend);
     return backend;
   }

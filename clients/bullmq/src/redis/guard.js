@@ -1,13 +1,14 @@
 'use strict';
-// Makes the program's own clients of Redis refuse calls for the keys of queues. Redis would answer them as if the queue were empty.
+// Keeps calls for the keys of queues away from the program's own clients of Redis, which would answer as if the queue were empty.
 const { adapts, claim } = require('../adapter');
 const { findQueueKey } = require('./keys');
+const { answerOf } = require('./reads');
 const { refusal } = require('./refusal');
 
 const IOREDIS = /[\\/]io(?:redis|valkey)[^\\/]*[\\/]built[\\/](?:Redis|redis[\\/]index|cluster[\\/]index|(pipeline))\.js$/i;
 const NODE_REDIS = /[\\/]@redis[\\/]client[\\/]dist[\\/]lib[\\/]client[\\/](?:commands-queue|index)\.js$/;
 
-/** @typedef {{ name: string, args: unknown[], promise: Promise<unknown>, reject(error: Error): void }} Command */
+/** @typedef {{ name: string, args: unknown[], promise: Promise<unknown>, resolve(result: unknown): void, reject(error: Error): void }} Command */
 
 /** @param {{ name: string, args: unknown[] }} command */
 function refusalOf({ name, args }) {
@@ -15,13 +16,22 @@ function refusalOf({ name, args }) {
   return target && adapts() ? refusal(name, target) : undefined;
 }
 
+/**
+ * The answer of the server, or a refusal. `undefined` for a command that goes to Redis.
+ * @param {{ name: string, args: unknown[] }} command
+ */
+function outcomeOf({ name, args }) {
+  const target = findQueueKey(name, args);
+  return target && adapts() ? (answerOf(name, args) ?? Promise.reject(refusal(name, target))) : undefined;
+}
+
 /** @param {any} prototype */
 function guardCommands(prototype) {
   const { sendCommand } = prototype;
   prototype.sendCommand = function (/** @type {Command} */ command, /** @type {unknown[]} */ ...rest) {
-    const error = refusalOf(command);
-    if (!error) return sendCommand.call(this, command, ...rest);
-    command.reject(error);
+    const outcome = outcomeOf(command);
+    if (!outcome) return sendCommand.call(this, command, ...rest);
+    outcome.then((result) => command.resolve(result), (error) => command.reject(error));
     return command.promise;
   };
 }
@@ -47,8 +57,9 @@ function guardNodeRedis(prototype) {
     const original = prototype[method];
     if (!original) continue;
     prototype[method] = function (/** @type {any[]} */ input, /** @type {unknown[]} */ ...rest) {
-      const commands = method === 'addCommand' ? [input] : input.map(({ args }) => args);
-      const error = commands.map(([name, ...args]) => refusalOf({ name: String(name), args })).find(Boolean);
+      const commandOf = (/** @type {unknown[]} */ [name, ...args]) => ({ name: String(name), args });
+      if (method === 'addCommand') return outcomeOf(commandOf(input)) ?? original.call(this, input, ...rest);
+      const error = input.map(({ args }) => refusalOf(commandOf(args))).find(Boolean);
       return error ? Promise.reject(error) : original.call(this, input, ...rest);
     };
   }

@@ -1,6 +1,10 @@
 'use strict';
 // The error for a raw Redis call that is meant for a queue. It names the call, and the method that replaces it.
 
+const CODE = 'ERR_STEADFAST_RAW_REDIS';
+/** Programs swallow errors, so each kind of refusal is also printed once. @type {Set<string>} */
+const printed = new Set();
+
 const COUNTS = /^(llen|zcard|zcount|scard)$/;
 const REMOVES = /^(del|unlink|lrem|ltrim|zrem\w*|hdel|srem|xtrim|flush\w+)$/;
 const WRITES = /^(set\w*|hm?set\w*|[lr]push|zadd|sadd|xadd|publish)$/;
@@ -40,7 +44,10 @@ function refusal(command, target) {
   const message = target
     ? `The Redis call ${command} ${target.key} cannot work, because the queue is on Steadfast. Use ${replacementOf(command.toLowerCase(), target.part)}.`
     : `The Redis call ${command} cannot work on the client of a queue that is on Steadfast. For jobs, use methods such as queue.getJobs(). For other data, use a Redis client of your own.`;
-  return Object.assign(new Error(message), { code: 'ERR_STEADFAST_RAW_REDIS' });
+  const kind = `${command} ${target && replacementOf(command.toLowerCase(), target.part)}`;
+  if (!printed.has(kind)) process.emitWarning(message, { code: CODE });
+  printed.add(kind);
+  return Object.assign(new Error(message), { code: CODE });
 }
 
 module.exports = { refusal };

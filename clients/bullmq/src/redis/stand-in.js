@@ -1,8 +1,9 @@
 'use strict';
-// What `queue.client` is in BullMQ 5 and Bull. It answers health checks, and refuses commands.
+// What `queue.client` is in BullMQ 5 and Bull. It answers health checks and simple reads, and refuses other commands.
 const { EventEmitter } = require('node:events');
 const { isClient, redisOptionsOf } = require('../patience');
 const { findQueueKey } = require('./keys');
+const { answerOf } = require('./reads');
 const { refusal } = require('./refusal');
 
 /** Programs and libraries probe objects for these. They are no commands. */
@@ -40,13 +41,15 @@ class StandIn extends EventEmitter {
 }
 
 /** @param {string} command */
-const refuser =
+const guarded =
   (command) =>
-  (/** @type {unknown[]} */ ...args) => {
-    const error = refusal(command, findQueueKey(command, args.flat()));
-    if (SYNCHRONOUS.test(command)) throw error;
-    const callback = args.at(-1);
-    return typeof callback === 'function' ? void process.nextTick(callback, error) : Promise.reject(error);
+  (/** @type {unknown[]} */ ...given) => {
+    const callback = given.findLast((it) => typeof it === 'function');
+    const args = given.filter((it) => it !== callback).flat();
+    const target = findQueueKey(command, args);
+    if (SYNCHRONOUS.test(command)) throw refusal(command, target);
+    const outcome = (target && answerOf(command, args)) ?? Promise.reject(refusal(command, target));
+    return typeof callback === 'function' ? void outcome.then((result) => callback(null, result), (error) => callback(error)) : outcome;
   };
 
 /**
@@ -59,8 +62,8 @@ function standIn(backend) {
   return new Proxy(new StandIn(backend), {
     get(target, name) {
       if (typeof name === 'symbol' || name in target || PROBED.test(name)) return Reflect.get(target, name);
-      if (typeof own?.[name] !== 'function') return refuser(name);
-      return (/** @type {unknown[]} */ ...args) => (findQueueKey(name, args.flat()) ? refuser(name)(...args) : own[name](...args));
+      if (typeof own?.[name] !== 'function') return guarded(name);
+      return (/** @type {unknown[]} */ ...args) => (findQueueKey(name, args.flat()) ? guarded(name)(...args) : own[name](...args));
     },
   });
 }
