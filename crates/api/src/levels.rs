@@ -145,6 +145,9 @@ fn of_job_operation(asked: &Operation) -> Option<Capability> {
     match asked.kind.as_ref()? {
         operation::Kind::ChangeScheduler(_) | operation::Kind::Terminate(_) => Some(RECURRING),
         operation::Kind::UpsertScheduler(it) => jobs::needs_new_nodes(it).then_some(RECURRING),
+        operation::Kind::Configure(it) if it.ids_after.is_some() => {
+            Some((level::FAILED_WORK, "a start for automatic job ids"))
+        }
         operation::Kind::Configure(it) => {
             it.set.as_ref()?.timeout_ms.map(|_| (level::FAILED_WORK, "timeouts of job queues"))
         }

@@ -9,11 +9,11 @@ const { isNumber } = require('./redis-queue');
 /** @typedef {import('./translate').Fields} Fields */
 
 /**
- * The server gives out numbers itself, perhaps during the copy. Only a number that the program has chosen stays.
+ * A move that an earlier version has begun goes on with its prefix for automatic ids, so that it recognises its own jobs.
  * @param {Member} member
  * @returns {string}
  */
-const idOf = ({ id, fields }) => (isNumber(id) && String(fields.options?.jobId) !== id ? `redis-${id}` : text(id));
+const idOf = ({ queue, id, fields }) => (!queue.keepsIds && isNumber(id) && String(fields.options?.jobId) !== id ? `redis-${id}` : text(id));
 
 class Ids {
   /** @type {Map<string, Map<string, Fields>>} The jobs that have an id, by queue. */
@@ -71,7 +71,7 @@ class Ids {
     const isAlike = other.name === fields.name && isDeepStrictEqual(other.data ?? null, JSON.parse(member.data));
     // Redis may have lost the mark in a crash. A scheduler's job has its time in its id.
     if ((isAlike && other.addedAt === fields.addedAt && !queue.hasOtherSource) || (id.startsWith('repeat:') && other.schedulerId)) return true;
-    if (fields.id.startsWith('redis-') || (isNumber(id) && !(isAlike && other.options?.jobId)) || !key) {
+    if (fields.id.startsWith('redis-') || (isNumber(id) && !(isAlike && other.options?.jobId && fields.options?.jobId)) || !key) {
       fields.id = `${fields.id}-${queue.move}-${fields.addedAt ?? Date.now()}`;
       this.findings.note(queue, 'jobs get longer ids, because other jobs have theirs', fields.id);
       return false;

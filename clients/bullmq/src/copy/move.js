@@ -54,6 +54,7 @@ async function move(options, names) {
     report(`${isDry ? 'Checking' : 'Pausing and copying'} ${queues.map(({ name }) => name).join(', ')} for ${context.target.address}`);
     if (!isDry) options.onPause?.();
     if (!isDry) for (const queue of queues) await queue.pause();
+    if (!isDry) for (const move of moves) await move.reserveIds();
     for (const move of moves) await move.copySettings();
     if (!isDry) for (const move of moves) await move.outbox.recover();
     if (!isDry) await awaitWorkers(queues, options.waitMs ?? Infinity, report);

@@ -17,6 +17,8 @@ const { isRefusal } = require('./target');
 
 /** A queue on Steadfast has such a label for each move that it has had. */
 const LABEL = 'movedFromRedis:';
+/** The server's automatic ids begin so far beyond those of Redis, where a producer may go on counting. */
+const ID_GAP = 1_000_000;
 /** So many jobs of flows are read before they are sent. */
 const READ_AHEAD = 1000;
 
@@ -72,7 +74,15 @@ class QueueMove {
     const set = Object.fromEntries(Object.entries(ours).filter(([name]) => settings[name] === undefined));
     if (wasPaused) await target.call(queue.name, 'pause');
     await target.call(queue.name, 'configure', { set: { ...set, labels: { [LABEL + queue.move]: '' } } });
+    await queue.remember('keepsIds', queue.move);
     await queue.remember('target', target.address);
+  }
+
+  /** Keeps the server from giving out an id that Redis has given out, or will. Programs store ids, and cancel jobs with them. */
+  async reserveIds() {
+    const { queue } = this;
+    const last = whole(Number(/\d+$/.exec((await queue.redis.get(queue.key('id'))) ?? '')?.[0])) || 0;
+    await this.context.target.call(queue.name, 'configure', { idsAfter: (Math.ceil(last / ID_GAP) + 1) * ID_GAP });
   }
 
   /** Copies what this run has not seen yet. Returns whether there was a job to copy. */

@@ -95,6 +95,11 @@ class RedisQueue {
     return this;
   }
 
+  /** Whether its jobs keep their automatic ids. They do, unless an earlier version has copied some. */
+  get keepsIds() {
+    return !this.record.target || this.record.keepsIds === this.move;
+  }
+
   /** Forgets which jobs are copied. */
   beginNewMove() {
     this.move = randomBytes(6).toString('hex');

@@ -7,6 +7,28 @@ const { Copy } = require('../../src/copy');
 const { PENDING, RARELY, both, finish, names } = require('./copy-support');
 const { eventually, next, url } = require('../support');
 
+test('an id that Redis has given out names the same job afterwards, and no new one', async (t) => {
+  const { queue, v5, copy } = await both(t);
+  const old = await v5.queue().addBulk(['gone', 'stays', 'gone'].map((name) => ({ name })));
+  await Promise.all([old[0].remove(), old[2].remove()]);
+  await copy();
+  const added = await queue.add('new', {});
+  await v5.queue().add('late', {});
+  await copy();
+  assert.deepEqual((await queue.getJobs(['waiting'], 0, -1, true)).map(({ id, name }) => `${id} ${name}`), ['2 stays', `${added.id} new`, '4 late']);
+  assert.ok(Number(added.id) > 1_000_000);
+});
+
+test('a move that an earlier version has begun keeps its prefix', async (t) => {
+  const { queue, redis, v5, copy } = await both(t);
+  const old = v5.queue();
+  await old.add('early', {});
+  await copy();
+  await redis.hdel(old.toKey('steadfast-move'), 'keepsIds');
+  await old.add('late', {});
+  assert.deepEqual([(await copy()).jobs, (await queue.getJob('redis-2')).name], [1, 'late']);
+});
+
 for (const version of ['v6', 'v5']) {
   test(`${version}: jobs keep their order, times and children, and a second run only copies new ones`, async (t) => {
     const { name, queue, redis, [version]: library } = await both(t);
@@ -21,7 +43,7 @@ for (const version of ['v6', 'v5']) {
     const jobs = await queue.getJobs(['waiting', 'prioritized', 'waiting-children'], 0, -1, true);
     assert.deepEqual(jobs.map((job) => job.name), [...'abcde', 'parent']);
     assert.deepEqual([jobs[1].data, jobs[4].opts.attempts, (await jobs[5].getDependenciesCount()).unprocessed], [{ x: 1 }, 2, 2]);
-    assert.equal((await queue.getBackend().job(`redis-${delayed.id}`)).dueAt, delayed.timestamp + 1e8);
+    assert.equal((await queue.getBackend().job(delayed.id)).dueAt, delayed.timestamp + 1e8);
     assert.deepEqual(await queue.getJobSchedulers(), await old.getJobSchedulers());
     assert.deepEqual([await queue.getGlobalConcurrency(), await queue.getGlobalRateLimit()], [3, { max: 5, duration: 1000 }]);
     await queue.drain();
@@ -85,9 +107,9 @@ test("Bull's jobs keep their names, order, times and attempts, and its workers s
   for (const [name, priority] of [['second', 7], ['first', 2], ['third', Number.MAX_SAFE_INTEGER]]) await old.add(name, {}, { priority });
   const { jobs, said } = await copy();
   assert.match(said, /no option `timeout`[^]*1, 3, 7/);
-  const [job, ours] = [await queue.getJob(`redis-${flaky.id}`), worker(null)];
+  const [job, ours] = [await queue.getJob(flaky.id), worker(null)];
   assert.deepEqual([jobs, job.attemptsMade, job.opts.attempts, job.failedReason, await job.getState()], [5, 1, 3, 'once', 'delayed']);
-  assert.equal(await queue.getDeduplicationJobId('d'), 'redis-2');
+  assert.equal(await queue.getDeduplicationJobId('d'), '2');
   for (const name of ['first', 'second', 'third', '__default__']) assert.equal((await finish(ours)).name, name);
   await old.add('flaky', {});
   assert.deepEqual([await old.isPaused(), await redis.llen(old.toKey('wait'))], [true, 0]);

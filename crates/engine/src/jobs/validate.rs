@@ -72,10 +72,14 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
         ),
         Kind::Clean(clean) => holds(clean.state() != JobState::Unspecified, "`state` is missing"),
         Kind::List(list) => holds(list.state() != JobState::Unspecified, "`state` is missing"),
-        Kind::Configure(configure) => configure.set.iter().try_for_each(|settings| {
-            rate_limit(settings.rate_limit).and(millis("timeoutMs", settings.timeout_ms()))?;
-            group_limits(settings.group_limits)
-        }),
+        Kind::Configure(configure) => {
+            // Later ids must stay exact as numbers of JavaScript.
+            holds(configure.ids_after() <= 1 << 52, "`idsAfter` must be at most 2^52")?;
+            configure.set.iter().try_for_each(|settings| {
+                rate_limit(settings.rate_limit).and(millis("timeoutMs", settings.timeout_ms()))?;
+                group_limits(settings.group_limits)
+            })
+        }
         Kind::ConfigureGroup(group) => {
             name("id", &group.id).and(rate_limit(group.limits.and_then(|it| it.rate_limit)))
         }

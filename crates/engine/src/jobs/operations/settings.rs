@@ -23,6 +23,7 @@ impl Transaction<'_> {
 
     pub(super) fn configure(&mut self, configure: &Configure) -> Decided<()> {
         let queue = self.queue_or_new(&self.operation.queue)?;
+        self[queue].last_job = self[queue].last_job.max(configure.ids_after());
         let settings = &mut self[queue].settings;
         for name in &configure.unset {
             match &**name {

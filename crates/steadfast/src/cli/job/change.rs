@@ -139,7 +139,10 @@ pub(super) async fn set_timeout(
     let timeout_ms =
         Some(u64::try_from(timeout.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX));
     let set = Some(Settings { timeout_ms, ..Settings::default() });
-    context.job_queue(queue).change(Kind::Configure(Configure { set, unset: Vec::new() })).await?;
+    context
+        .job_queue(queue)
+        .change(Kind::Configure(Configure { set, ..Configure::default() }))
+        .await?;
     let sentence = match timeout.is_zero() {
         true => format!("The queue {queue} has no timeout."),
         false => format!(
