@@ -2,7 +2,7 @@
 'use strict';
 const { parseArgs } = require('node:util');
 const { connect } = require('./copy/connect');
-const { move, undo } = require('./copy/move');
+const { move, reopen, undo } = require('./copy/move');
 const { steadfast } = require('./index');
 
 // NODE_OPTIONS may preload the module, which would refuse this command's calls.
@@ -18,6 +18,8 @@ Usage: steadfast-bullmq-copy --redis redis://HOST:6379 [--url http://HOST:7243] 
   --finished        Also copy completed and failed jobs.
   --wait SECONDS    Wait at most so long for the jobs that old workers run (default: until they end).
   --again           Copy queues anew that an earlier run has copied to another server.
+  --close           Also close the queues in Redis, so that a forgotten producer gets an error from add.
+  --reopen          Copy nothing, but take back --close. The queues stay paused.
   --undo            Copy nothing, but let the jobs run in Redis again. Only before the new program has started.
   --force           With --undo: do not ask Steadfast, because that server is gone.
 
@@ -31,25 +33,27 @@ const GO_ON = 'Queues that it has paused in Redis must stay paused. Run the comm
 
 function readArguments() {
   const strings = ['redis', 'url', 'namespace', 'wait'].map((name) => [name, { type: 'string' }]);
-  const flags = ['dry-run', 'finished', 'again', 'undo', 'force'].map((name) => [name, { type: 'boolean' }]);
+  const flags = ['dry-run', 'finished', 'again', 'close', 'reopen', 'undo', 'force'].map((name) => [name, { type: 'boolean' }]);
   const options = { ...Object.fromEntries([...strings, ...flags]), prefix: { type: 'string', multiple: true }, help: { type: 'boolean', short: 'h' } };
   return parseArgs({ options, allowPositionals: true });
 }
 
-function summaryOf({ counts: { jobs, finished, schedulers }, problems, staying }, dryRun) {
+function summaryOf({ counts: { jobs, finished, schedulers }, problems, staying }, dryRun, close) {
   const what = `${jobs} jobs and ${schedulers} schedulers${finished > 0 ? `, and ${finished} jobs that have ended` : ''}`;
   const stay = staying > 0 ? ` ${staying} ${staying > 1 ? 'jobs' : 'job'} ${dryRun ? 'would stay' : 'stayed'} in Redis.` : '';
   const left = problems.length > 0 ? `${stay} Mend the ${problems.length > 1 ? `${problems.length} problems` : 'problem'} above, and run the command again.` : '';
-  return dryRun ? `Would copy ${what}. Nothing has changed.${left}` : `Copied ${what}. The queues in Redis stay paused.${left}`;
+  return dryRun ? `Would copy ${what}. Nothing has changed.${left}` : `Copied ${what}. The queues in Redis stay paused${close ? ' and closed' : ''}.${left}`;
 }
 
 async function main() {
   const { values, positionals } = readArguments();
-  const { url, namespace, prefix, finished, again, 'dry-run': dryRun, wait = 'Infinity' } = values;
+  const { url, namespace, prefix, finished, again, close, 'dry-run': dryRun, wait = 'Infinity' } = values;
   if (values.help) return console.log(USAGE);
   if (!values.redis) throw new Error(`--redis is missing\n\n${USAGE}`);
   if (!(wait.trim() && Number(wait) >= 0)) throw new Error(`--wait must be a number of seconds, but is ${wait}`);
   if (values.undo && dryRun) throw new Error('--undo has no --dry-run');
+  if (values.reopen && dryRun) throw new Error('--reopen has no --dry-run');
+  if (close && (values.undo || values.reopen)) throw new Error('--close contradicts --undo and --reopen');
   const backend = steadfast({ url, namespace, timeoutMs: 5000 });
   const redis = await connect(values.redis.trim());
   let hasPaused = false;
@@ -60,14 +64,18 @@ async function main() {
     });
   }
   try {
-    const options = { redis, backend, prefix, finished, again, dryRun, waitMs: wait * 1000, report: console.log, onPause: () => (hasPaused = true) };
+    const options = { redis, backend, prefix, finished, again, close, dryRun, waitMs: wait * 1000, report: console.log, onPause: () => (hasPaused = true) };
     if (values.undo) {
       const names = await undo({ ...options, force: values.force }, positionals);
       return console.log(names.length > 0 ? `Now resume these queues in Redis, and upsert their schedulers: ${names.join(', ')}` : 'There is nothing to undo.');
     }
+    if (values.reopen) {
+      const names = await reopen(options, positionals);
+      return console.log(names.length > 0 ? `Redis takes jobs for these queues again, but does not run them: ${names.join(', ')}` : 'No queue is closed.');
+    }
     const findings = await move(options, positionals);
     for (const problem of findings.problems) console.error(problem);
-    (findings.problems.length > 0 ? console.error : console.log)(summaryOf(findings, dryRun));
+    (findings.problems.length > 0 ? console.error : console.log)(summaryOf(findings, dryRun, close));
     if (findings.problems.length > 0) process.exitCode = 1;
   } catch (error) {
     const why = redis.status === 'ready' ? error.message : `the connection to Redis has broken: ${error.message}`;

@@ -16,6 +16,7 @@ const { awaitWorkers } = require('./workers');
  * @property {() => void} [onPause] Called before the first change.
  * @property {boolean} [dryRun] Changes nothing on either side.
  * @property {boolean} [finished] Also copies completed and failed jobs.
+ * @property {boolean} [close] Also makes Redis fail each later add.
  * @property {boolean} [again] Copies a queue anew that an earlier run has copied to another server.
  * @property {number} [waitMs] How long to wait for the jobs of old workers.
  */
@@ -58,6 +59,8 @@ async function move(options, names) {
     for (const move of moves) await move.copySettings();
     if (!isDry) for (const move of moves) await move.outbox.recover();
     if (!isDry) await awaitWorkers(queues, options.waitMs ?? Infinity, report);
+    // A worker that ends a job may add the next one.
+    if (!isDry && options.close) for (const queue of queues) await queue.close();
     await copyAll(moves, context);
     for (const move of moves) await move.end();
     return findings;
@@ -119,4 +122,15 @@ async function undo({ redis, backend, prefix = 'bull', force }, names) {
   return queues.map(({ name }) => name);
 }
 
-module.exports = { move, undo };
+/**
+ * Lets producers add jobs to Redis again, and returns the names of the queues that were closed.
+ * @param {Pick<Options, 'redis' | 'prefix'>} options
+ * @param {string[]} names
+ */
+async function reopen({ redis, prefix = 'bull' }, names) {
+  const { queues } = await new Source(redis).choose([prefix].flat(), names);
+  const wereClosed = await Promise.all(queues.map((queue) => queue.reopen()));
+  return queues.filter((_, index) => wereClosed[index]).map(({ name }) => name);
+}
+
+module.exports = { move, reopen, undo };

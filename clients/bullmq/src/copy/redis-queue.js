@@ -147,6 +147,17 @@ class RedisQueue {
   async undo() {
     await this.pause();
     await this.#eval(scripts.UNDO, [], [this.run]);
+    await this.reopen();
+  }
+
+  /** From now on, Redis fails each add. */
+  async close() {
+    await this.#eval(scripts.CLOSE, [], [this.run]);
+  }
+
+  /** Returns whether it was closed. */
+  async reopen() {
+    return (await this.#eval(scripts.REOPEN, [], [])) === 1;
   }
 
   /** Fails if another run has taken over. */

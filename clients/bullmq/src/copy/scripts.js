@@ -22,7 +22,7 @@ const NEVER = '1e18';
 const POSITION = `
 local function position(queue)
   local last = redis.call('XREVRANGE', queue .. 'events', '+', '-', 'COUNT', 1)[1]
-  local surplus = tonumber(redis.call('GET', queue .. 'id')) or 0
+  local surplus = tonumber(string.match(redis.call('GET', queue .. 'id') or '', '%d+$')) or 0
   for _, list in ipairs({ 'wait', 'paused', 'active', '${PARKED}' }) do surplus = surplus - redis.call('LLEN', queue .. list) end
   for _, set in ipairs({ 'prioritized', 'delayed', 'waiting-children' }) do surplus = surplus - redis.call('ZCARD', queue .. set) end
   return { event = last and last[1] or '0-0', surplus = surplus }
@@ -143,6 +143,16 @@ elseif isNews then
   redis.call('XADD', queue .. 'events', '*', 'event', 'paused')
 end`;
 
+/** Each library begins an add with INCR on this counter, which fails for a text. The text ends with the number, for REOPEN. */
+const CLOSE = `${AS_OWNER}
+local last = redis.call('GET', ARGV[1] .. 'id') or '0'
+if tonumber(last) then redis.call('SET', ARGV[1] .. 'id', 'moved to Steadfast after ' .. last) end`;
+
+const REOPEN = `
+local last = string.match(redis.call('GET', ARGV[1] .. 'id') or '', '^moved to Steadfast after (%d+)$')
+if last then redis.call('SET', ARGV[1] .. 'id', last) end
+return last and 1 or 0`;
+
 /** Sets the field ARGV[3] of the record to ARGV[4], or removes it. */
 const RECORD = `${AS_OWNER}
 if ARGV[4] then redis.call('HSET', KEYS[1], ARGV[3], ARGV[4]) else redis.call('HDEL', KEYS[1], ARGV[3]) end`;
@@ -209,4 +219,4 @@ if redis.call('DEL', queue .. id, queue .. id .. ':logs') > 0 and redis.call('HE
   redis.call('HINCRBY', KEYS[1], 'surplus', 1)
 end`;
 
-module.exports = { COPIED, DEQUEUE, ENQUEUE, HAND_OVER, MISSED, PARK, PARKED, PAUSE, READ, RECORD, RECORD_KEY, SETTLE, SURVEY, UNDO, WATCHED };
+module.exports = { CLOSE, REOPEN, COPIED, DEQUEUE, ENQUEUE, HAND_OVER, MISSED, PARK, PARKED, PAUSE, READ, RECORD, RECORD_KEY, SETTLE, SURVEY, UNDO, WATCHED };

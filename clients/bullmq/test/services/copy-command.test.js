@@ -125,3 +125,23 @@ test('wherever it is killed, the next run loses no job and runs none twice', asy
     await Promise.all([old.close(), ours.close(true)]);
   }
 });
+
+for (const library of ['v6', 'v5', 'bull']) {
+  test(`${library}: a closed queue fails each add until it is reopened`, async (t) => {
+    const made = await both(t);
+    const old = library === 'bull' ? made.bull() : made[library].queue();
+    const adds = [
+      () => old.add('plain', {}),
+      () => old.add('own id', {}, { jobId: 'own', delay: 1e8 }),
+      () => old.add('priority', {}, { priority: 2 }),
+    ];
+    await adds[0]();
+    for (const copied of [1, 0]) {
+      const { code, said } = await made.command('--close');
+      assert.deepEqual([code, said.includes(`Copied ${copied} jobs`)], [0, true], said);
+    }
+    for (const add of adds) await assert.rejects(add(), /not an integer/);
+    assert.match((await made.command('--reopen')).said, new RegExp(made.name));
+    assert.equal((await adds[0]()).id, '2');
+  });
+}
