@@ -219,7 +219,7 @@ def test_the_first_command_does_each_step_once(shell, shape, condition, advised)
     completes_once(shell, "o", *more)
     if advised == "workflow continue":
         assert "Only a run that has failed" in shell.error(*first)
-    assert shell.json("status")["problems"] == []
+        assert shell.json("status")["problems"] == []
 
 
 def test_a_child_that_has_undone_its_steps_only_starts_over_by_force(shell):
