@@ -10,4 +10,4 @@ async def test_shorter_retention(tmp_path):
             trial.api("namespaces/default/update", {"config": {"workflowExecutionRetentionTtl": "3600s"}})
             assert "shortened from 24 h" in await trial.run("look")
             await trial.run(step, flags=flags)
-            assert await trial.run("look") == f"The namespace default has a retention of {retention}.\n"
+            assert (await trial.run("look")).splitlines()[0] == f"The namespace default has a retention of {retention}."

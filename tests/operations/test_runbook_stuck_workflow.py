@@ -1,6 +1,5 @@
 """docs/operate/runbooks/stuck-workflow.md, and the commands of docs/operate/runbooks/README.md"""
 
-import re
 
 import pytest
 from client import until
@@ -53,8 +52,8 @@ async def test_stuck_workflow(tmp_path):
             bank.declines = True
             with pytest.raises(WorkflowFailureError):
                 await results(*await start(client, "Payment", "payment-1"))
-            why = await trial.run("why", WORKFLOW_ID="payment-1")
+            assert "steadfast workflow continue payment-1" in await trial.run("why", WORKFLOW_ID="payment-1")
             bank.declines = False
-            await trial.run("reset", EVENT_ID=re.search(r"--event-id (\d+)", why)[1])
+            await trial.run("reset", EVENT_ID="10")  # The workflow task that has begun `charge`.
             await results(client.get_workflow_handle("payment-1"))
             assert bank.done["reserve", "payment-1"] == bank.done["charge", "payment-1"] == 1

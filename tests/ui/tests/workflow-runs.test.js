@@ -9,7 +9,7 @@ import { address, choose, client, loan, start, taskQueue } from '../src/stage.js
 test('reset: earlier steps are kept, and the chosen one runs again', async () => {
   const handle = await start('TripBooking', { trip: '7f21' });
   await handle.result().catch(() => {});
-  const { page, close } = await open(address(handle, '/reset'));
+  const { page, close } = await open(address(handle, `/${handle.firstExecutionRunId}/reset`));
   const row = (name) => page.locator('tr', { hasText: name });
   assert.match(await row('bookHotel').innerText(), /H-99231[\s\S]*kept/);
   assert.match(await row('cancelHotel').innerText(), /BookingLocked[\s\S]*runs again/);
