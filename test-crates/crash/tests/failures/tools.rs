@@ -103,9 +103,7 @@ async fn why_says_how_a_failed_workflow_continues() {
     scene.complete(task.task_token, vec![api::command(fail)]).await.unwrap();
 
     let (_, page, _) = steadfast(&["why", "order", "--address", &scene.server.address]).await;
-    // Event 4 is the end of the workflow task that scheduled the activity.
-    let reset = "steadfast workflow reset order --event-id 4";
-    assert!(page.contains(reset), "{page}");
+    assert!(page.contains("steadfast workflow continue order"), "{page}");
     let again = r#"--task-queue q --id order --input '"it'\''s 7"' --address"#;
     assert!(page.contains("steadfast workflow start "), "{page}");
     assert!(page.contains(again), "{page}");
