@@ -87,9 +87,19 @@ pub(super) fn advise(finding: Finding, start_over: &str, context: &ExplainContex
         }
         Continuable::By(plan) => {
             let (advice, action) = continuation(plan);
-            again(finding.can(advice, action), "Or start over.")
+            with_reset(again(finding.can(advice, action), "Or start over."), plan)
         }
     }
+}
+
+/// For people whose tools only know Temporal's reset.
+fn with_reset(finding: Finding, plan: &Plan) -> Finding {
+    let Some(event_id) = plan.reset_before else { return finding };
+    let advice = say("Or reset it to before ").code(&plan.step).text(".").strong();
+    finding.can(
+        advice.text(" Do that only once: a second reset repeats the work."),
+        Action { event_id, ..action(ActionKind::ResetWorkflow, &plan.step) },
+    )
 }
 
 fn continuation(plan: &Plan) -> (Words, Action) {

@@ -61,6 +61,8 @@ pub struct Plan {
     pub step: String,
     pub repeated: Vec<RepeatedStep>,
     pub risk: Option<Risk>,
+    /// The first event of `step`, if an ordinary reset to before that does the same.
+    pub reset_before: Option<EventId>,
     /// The last step of the run. Empty without steps.
     pub last_step: String,
     pub restarted_children: Vec<Child>,
@@ -145,11 +147,13 @@ impl Steps {
             let (namespace, run) = step.child.clone().filter(|_| step.is_unfinished())?;
             Some(Child { initiated_event_id: step.first, namespace, run })
         };
+        let is_reset = |step: &&Step| cut == Cut::BeforeTask(step.task) && self.is_plain(step.task);
         Ok(Plan {
             cut,
             step: step.map(|step| step.name.clone()).unwrap_or_default(),
             repeated: counted(again()),
             risk,
+            reset_before: step.filter(is_reset).map(|step| step.first),
             last_step: self.all.last().map(|step| step.name.clone()).unwrap_or_default(),
             restarted_children: again().filter_map(restarted).collect(),
             repeats_inline: again().any(|step| step.kind == Kind::Inline),
