@@ -75,7 +75,9 @@ def test_a_failed_workflow_continues_before_its_failed_step_or_starts_again(w):
     step = {"scheduled_event_id": 5, "activity_type": {"name": "A"}}
     failure = {"cause": application_failure("boom"), "activity_failure_info": step}
     w.step(c.command("fail_workflow_execution", failure=failure))
-    reset, again = advised(w.id)
+    continuation, again, reset = advised(w.id)
+    carry_out(continuation)
+    w.step(c.complete())
     carry_out(reset)
     w.step(c.complete())
     carry_out(again)
