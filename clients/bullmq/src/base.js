@@ -90,8 +90,21 @@ class Base extends EventEmitter {
     await this.#attend(false);
   }
 
+  #identify(isWorker) {
+    return (this.#client ??= { id: newClientId(), name: text(this.options.name ?? '') || undefined, isWorker });
+  }
+
+  /** With this id in a call for events, the server keeps the later ones until this backend has read them or closes. */
+  get listenerId() {
+    return this.#identify(false).id;
+  }
+
+  listen(after, waitMs) {
+    return this.wait('events', { after, waitMs, listener: this.listenerId });
+  }
+
   #attend(isWorker) {
-    this.#client ??= { id: newClientId(), name: text(this.options.name ?? '') || undefined, isWorker };
+    this.#identify(isWorker);
     // The next one may succeed, and the client's other calls report what is wrong.
     const attend = () => this.wait('attend', { client: this.#client }).catch(() => undefined);
     if (!this.#attendance) {

@@ -3,6 +3,8 @@
 
 const PREFIX = 'bull';
 const COUNT_MAX = 2 ** 32 - 1;
+/** Redis stores no event of Bull, and events have the results of removed jobs. So they go soon, once the listeners have read them. */
+const BULL_EVENTS_AGE_MS = 10_000;
 /** The server keeps the metrics of a year at most. */
 const METRICS_MINUTES_MAX = 366 * 24 * 60;
 
@@ -172,6 +174,6 @@ function schedulerFields({ job, count, limit, startAt, endAt, timeZone, pattern,
 }
 
 module.exports = {
-  COUNT_MAX, PREFIX, eventFields, jobJson, keepOf, keyOf, limitsOf, metricsMinutesOf, newJob, priorityOf, queueOf, rateLimitOf, rulesOf,
+  BULL_EVENTS_AGE_MS, COUNT_MAX, PREFIX, eventFields, jobJson, keepOf, keyOf, limitsOf, metricsMinutesOf, newJob, priorityOf, queueOf, rateLimitOf, rulesOf,
   schedulerFields, storable, text, whole, wholeIfSet, withJson, workerLimitsOf,
 };

@@ -26,6 +26,7 @@ class Getters extends Base {
   /** The jobs that were asked for since the last call, which all share the next one. */
   #wanted;
   #position;
+  #fruitlessId;
 
   /** A span of the items that an operation lists under `field`, and the cursor after them. */
   async #slice(operation, field, args, { skip, count, cursor } = { skip: 0, count: Infinity }) {
@@ -268,9 +269,10 @@ class Getters extends Base {
 
   /** BullMQ asks for `$` until its first event. No event may get lost between two such calls. */
   async readEvents(id, blockMs) {
-    const after = id === '$' ? (this.#position ?? (await this.attended)?.lastId) : id;
-    const { events, lastId } = await this.wait('events', { after, waitMs: whole(blockMs, WAIT_MAX_MS) || WAIT_MAX_MS });
-    this.#position = lastId;
+    // BullMQ repeats its id after an answer without events. The server would report a gap after that id again and again.
+    const after = id === '$' || id === this.#fruitlessId ? (this.#position ?? (await this.attended)?.lastId) : id;
+    const { events, lastId } = await this.listen(after, whole(blockMs, WAIT_MAX_MS) || WAIT_MAX_MS);
+    [this.#position, this.#fruitlessId] = [lastId, events.length === 0 ? id : undefined];
     return events.length === 0 ? null : [[this.toKey('events'), events.map((event) => [event.id, eventFields(event)])]];
   }
 }

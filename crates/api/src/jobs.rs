@@ -180,7 +180,7 @@ async fn nothing_to_watch(operation: &Operation) -> Outcome {
         _ => {}
     }
     let last_id = after.unwrap_or_else(|| "0-0".to_owned());
-    Outcome { kind: Some(outcome::Kind::Events(Events { events: Vec::new(), last_id })) }
+    Outcome { kind: Some(outcome::Kind::Events(Events { last_id, ..Events::default() })) }
 }
 
 fn check(batch: &Batch, allowed: &[Class]) -> Result<(), WireError> {

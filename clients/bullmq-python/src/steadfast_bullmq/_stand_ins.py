@@ -81,6 +81,7 @@ class EventCommands(_NoRedis):
         self.conn, self.caller = self, Caller(server)
         self._client: Json | None = None
         self._position: str | None = None
+        self._fruitless_id: str | None = None
 
     async def getRedisVersion(self) -> None:
         """BullMQ takes an unknown version for a new one."""
@@ -116,6 +117,8 @@ class EventCommands(_NoRedis):
         self._client = self._client or self.caller.introduce(queue, None, is_worker=False)
         if self._position is None:
             self._position = (await self.caller.call(queue, "attend", {"client": self._client}, waits=True))["lastId"]
-        page = await self.caller.call(queue, "events", {"after": self._position if after == "$" else after, "waitMs": wait_ms}, waits=True)
-        self._position = page["lastId"]
+        # BullMQ repeats its id after an answer without events. The server would report a gap after that id again and again.
+        position = self._position if after in ("$", self._fruitless_id) else after
+        page = await self.caller.call(queue, "events", {"after": position, "waitMs": wait_ms, "listener": self._client["id"]}, waits=True)
+        self._position, self._fruitless_id = page["lastId"], None if page["events"] else after
         return list(page["events"])

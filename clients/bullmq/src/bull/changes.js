@@ -36,6 +36,7 @@ function add(queue, jobs) {
   /** @param {string[]} part */
   const send = async (part) => (part.length === 1 ? [(await backend.call('add', part[0])).id] : (await backend.call('addMany', `{"jobs":[${part.join(',')}]}`)).ids);
   const sendAll = async () => {
+    session.limitEvents();
     const ids = await Promise.all(parts.map(send));
     for (const [index, id] of ids.flat().entries()) {
       jobs[index].id = id;

@@ -9,6 +9,7 @@ const { isLockId } = require('./locks');
 
 const WAIT_MS = 60_000;
 const ERROR_PAUSE_MS = 1000;
+const GAP = 'STEADFAST_EVENTS_MISSED';
 /** The queue that has caused one of these also emits it without `global:`. */
 const OF_CAUSE = ['waiting', 'duplicated', 'debounced'];
 /** The stream may have dropped the events of so old changes. */
@@ -100,7 +101,7 @@ class Events {
   async #start() {
     const reader = this.#openReader();
     // The reader tries again, and reports what is wrong.
-    const end = await this.#backend.call('events').catch(() => undefined);
+    const end = await this.#backend.call('events', { listener: reader.listenerId }).catch(() => undefined);
     this.#position = end?.lastId;
     void this.#follow(reader);
   }
@@ -119,8 +120,9 @@ class Events {
 
   /** @param {any} reader */
   async #read(reader) {
-    /** @type {{ events: Fields[], lastId: string }} */
-    const { events, lastId } = await reader.wait('events', { after: this.#position, waitMs: WAIT_MS });
+    /** @type {{ events: Fields[], lastId: string, missed?: number }} */
+    const { events, lastId, missed } = await reader.listen(this.#position, WAIT_MS);
+    if (missed) this.#reportGap(missed);
     this.#position = lastId;
     await Promise.allSettled(this.#ahead);
     await new Promise((resolve) => clock.setImmediate(resolve));
@@ -129,6 +131,13 @@ class Events {
     // The server's own event would also wait for the active and the delayed jobs.
     const { counts } = await reader.call('describe');
     if (counts.waiting + counts.prioritized === 0) emitSafely(this.#queue, 'global:drained');
+  }
+
+  /** It is also printed, because Bull ignores an error for which the program has no listener. @param {number} missed */
+  #reportGap(missed) {
+    const message = `The listeners of the queue ${this.#queue.name} have missed ${missed} events after ${this.#position}, which the server no longer has. job.finished() may never end for a job that was removed meanwhile.`;
+    process.emitWarning(message, { code: GAP });
+    emitSafely(this.#queue, 'error', Object.assign(new Error(message), { code: GAP, missed }));
   }
 
   /** @param {Fields} event */

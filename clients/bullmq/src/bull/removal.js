@@ -97,7 +97,7 @@ function adaptRemoval({ Queue, scripts }) {
     cleanJobsInSet: (queue, ...args) => sessionOf(queue).inOrder(() => cleanJobsInSet(queue, ...args)),
     removeWithPattern,
     remove: (queue, id) => sessionOf(queue).inOrder(() => remove(queue, text(id)), 'remove'),
-    obliterate: (queue, options) => backendOf(queue).obliterate(options),
+    obliterate: (queue, options) => backendOf(queue).obliterate(options).finally(() => (sessionOf(queue).hasLimitedEvents = false)),
   }));
   override(Queue.prototype, () => ({
     empty() {

@@ -103,6 +103,7 @@ function adaptRepeatables({ Queue, Job }) {
         return job.id && job;
       };
       const schedule = async () => original.nextRepeatableJob.call(view, name, data, options, true);
+      if (isNew) sessionOf(this).limitEvents();
       return isNew ? sessionOf(this).inOrder(schedule, 'add') : schedule();
     },
   }));

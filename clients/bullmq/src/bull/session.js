@@ -1,7 +1,8 @@
 'use strict';
 // What one queue of Bull has in place of its three connections to Redis.
 const { openBackend } = require('../adapter');
-const { closed } = require('../errors');
+const { BULL_EVENTS_AGE_MS } = require('../convert');
+const { closed, isAway } = require('../errors');
 const { noteQueueOfBull } = require('../redis/keys');
 const { standIn } = require('../redis/stand-in');
 const { Events, emitSafely } = require('./events');
@@ -19,6 +20,7 @@ class Session {
   /** @type {Taker | undefined} */
   #taker;
   #order = new Order();
+  hasLimitedEvents = false;
 
   /**
    * @param {any} queue
@@ -58,6 +60,14 @@ class Session {
   /** The backend for reports on jobs. That of a worker outlasts any outage. @returns {any} */
   get reporter() {
     return this.#taker && !this.backend.closing ? this.#taker.backend : this.backend;
+  }
+
+  /** Only a producer calls it, because a worker's role may not change settings. The add that follows reports any error. */
+  limitEvents() {
+    if (this.hasLimitedEvents) return;
+    this.hasLimitedEvents = true;
+    const configured = this.backend.call('configure', { set: { eventsAgeMs: BULL_EVENTS_AGE_MS } });
+    configured.catch((/** @type {Error} */ error) => (this.hasLimitedEvents = !isAway(error)));
   }
 
   /** @type {Order['run']} */

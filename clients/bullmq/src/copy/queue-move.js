@@ -1,7 +1,7 @@
 'use strict';
 // Copies one queue: its settings, its jobs with their flows, and its schedulers.
 const { randomUUID } = require('node:crypto');
-const { text, whole } = require('../convert');
+const { BULL_EVENTS_AGE_MS, text, whole } = require('../convert');
 const { pack, partsOf } = require('./calls');
 const { Changes } = require('./changes');
 const { CannotCopy } = require('./findings');
@@ -70,7 +70,8 @@ class QueueMove {
     if (isDry) return;
     const { settings = {} } = await target.call(queue.name, 'describe');
     const [concurrency, max, durationMs, eventsMax] = ['concurrency', 'max', 'duration', 'opts.maxLenEvents'].map((it) => whole(Number(queue.meta[it])) || undefined);
-    const ours = { concurrency, rateLimit: max && durationMs && { max, durationMs }, eventsMax };
+    const eventsAgeMs = queue.library === 'Bull' ? BULL_EVENTS_AGE_MS : undefined;
+    const ours = { concurrency, rateLimit: max && durationMs && { max, durationMs }, eventsMax, eventsAgeMs };
     const set = Object.fromEntries(Object.entries(ours).filter(([name]) => settings[name] === undefined));
     if (wasPaused) await target.call(queue.name, 'pause');
     await target.call(queue.name, 'configure', { set: { ...set, labels: { [LABEL + queue.move]: '' } } });

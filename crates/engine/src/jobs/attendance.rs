@@ -1,8 +1,10 @@
 //! `attend` and `clients`: the workers and readers that a set knows. They are only in its memory.
 
 use prost::Message as _;
-use proto::steadfast::jobs::v1::{Client, Clients, outcome};
+use proto::steadfast::jobs::v1::operation::Kind;
+use proto::steadfast::jobs::v1::{Client, Clients, Operation, outcome};
 
+use super::operations::event_id;
 use super::set::State;
 
 /// How long a client counts after `attend`, and how many clients a set remembers.
@@ -21,9 +23,27 @@ impl State {
         }
         // Readers must leave room for workers.
         let max = if client.is_worker { CLIENTS_MAX } else { CLIENTS_MAX / 2 };
+        if leaves && !client.is_worker {
+            self.listeners.remove(queue, &client.id);
+        }
         if !leaves && self.clients.len() < max {
             self.clients.insert(key, (until, client));
             self.attended_until = Some(until);
+        }
+    }
+
+    /// A listener has read all events up to its `after`. It may never get the answer, so the events in that do not count.
+    pub(super) fn note_listener(
+        &mut self,
+        operation: &Operation,
+        outcome: &outcome::Kind,
+        now: i64,
+    ) {
+        if let (Some(Kind::Events(list)), outcome::Kind::Events(found)) = (&operation.kind, outcome)
+            && let Some(id) = &list.listener
+            && let Ok(after) = event_id(list.after.as_ref().unwrap_or(&found.last_id))
+        {
+            self.listeners.note(&operation.queue, id, after, now);
         }
     }
 

@@ -212,6 +212,17 @@ impl Keys {
         self.events().signed(last.time).number(last.number).done()
     }
 
+    /// The reverse of [`Self::events_to`].
+    pub(super) fn last_event_of(self, key: &[u8]) -> EventId {
+        let time_at = self.events().done().len();
+        EventId { time: signed_at(key, time_at), number: number_at(key, time_at + 8) }
+    }
+
+    /// No row has this key. Its expiry removes old events, and a release that does not know it does nothing.
+    pub(super) fn trim_timer(self, queue: &str) -> Bytes {
+        self.of(22).text(queue).done()
+    }
+
     /// The JSON of a large value of a job.
     pub(super) fn large(self, job: u64, index: u8) -> Bytes {
         self.of(13).number(job).bytes(&[index]).done()
@@ -244,6 +255,11 @@ pub(super) fn is_schedule_row(key: &[u8]) -> bool {
 
 pub(super) fn is_timer_row(key: &[u8]) -> bool {
     matches!(key, [4, _, _, _, _, 21, ..])
+}
+
+pub(super) fn queue_of_trim_timer(key: &[u8]) -> Option<&str> {
+    let [4, _, _, _, _, 22, name @ ..] = key else { return None };
+    str::from_utf8(name).ok()
 }
 
 /// Whether a row of a set is the head of a queue.

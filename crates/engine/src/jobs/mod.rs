@@ -7,7 +7,7 @@
 //! - [`keys`]: which rows there are. [`transaction`]: one operation on them.
 //! - [`job`]: a job, and its place in a line. [`large`]: its large values. [`operations`]: the rule of each operation.
 //! - [`notes`]: what sets tell each other. [`wake_ups`]: workers that were told of a job. [`repeats`]: takes that were sent again.
-//! - [`failures`]: what a queue remembers of failures. [`attendance`]: its clients.
+//! - [`failures`]: what a queue remembers of failures. [`attendance`]: its clients. [`listeners`]: how far they have read its events.
 //! - [`due_times`], [`health`]: when a scheduler is due, and whether its jobs succeed.
 //! - [`request`]: jobs that workflows and schedules add. `lost`: what a lost site has done.
 //! - [`read`]: the operations that need nothing but the store. [`lookup`]: finds an id in all queues.
@@ -23,6 +23,7 @@ mod health;
 mod job;
 mod keys;
 mod large;
+mod listeners;
 pub mod lookup;
 pub(crate) mod lost;
 mod notes;

@@ -8,13 +8,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message as _;
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{
-    Batch, Client, EndWait, Nothing, Operation, Outcome, TrimEvents, outcome,
-};
+use proto::steadfast::jobs::v1::{Batch, Client, EndWait, Nothing, Operation, Outcome, outcome};
 use uuid::Uuid;
 
 use super::keys::Keys;
-use super::operations::events_max;
+use super::listeners::Listeners;
 use super::refusal::Refusal;
 use super::repeats::Repeats;
 use super::session::needs_receipt;
@@ -49,12 +47,13 @@ pub struct State {
     repeats: Repeats,
     /// When rows may expire. It is 0 until the set has read that.
     pub(super) next_expiry: Option<i64>,
-    /// The queues of the chores among the tasks. An empty name stands for the removal of what has expired.
+    /// The chores among the tasks: the queues whose events are trimmed, and an empty name for the removal of what has expired.
     chores: BTreeSet<String>,
     /// By queue and id, each with the time at which it no longer counts.
     pub(super) clients: BTreeMap<(String, String, bool), (i64, Client)>,
     /// When none of them counts any more.
     pub(super) attended_until: Option<i64>,
+    pub(super) listeners: Listeners,
     /// See [`super::TAKEN_BYTES`].
     pub(crate) taken_bytes: usize,
 }
@@ -121,10 +120,9 @@ impl State {
         ticket
     }
 
-    fn add_chore(&mut self, queue: &str, kind: Option<Kind>) {
+    fn add_chore(&mut self, queue: &str) {
         if self.chores.insert(queue.to_owned()) {
-            let operations =
-                vec![Operation { queue: queue.to_owned(), kind, ..Operation::default() }];
+            let operations = vec![Operation { queue: queue.to_owned(), ..Operation::default() }];
             self.push(Task {
                 batch: Batch { operations, ..Batch::default() },
                 is_chore: true,
@@ -217,8 +215,11 @@ impl State {
             }
             Pause::None if task.is_chore => {
                 self.chores.remove(task.first().0);
+                if task.outcomes.iter().any(has_cursor) {
+                    self.add_chore(task.first().0);
+                }
                 if self.driver.is_deleting && self.driver.close_time.is_none() {
-                    self.add_chore("", None);
+                    self.add_chore("");
                 }
             }
             Pause::None => {
@@ -259,6 +260,7 @@ impl State {
             {
                 Ok((mut outcome, writes)) => {
                     self.wake_few(operation, &mut outcome, now, &mut turn);
+                    self.note_listener(operation, &outcome, now);
                     has_written |= writes == Writes::Some;
                     Outcome { kind: Some(outcome) }
                 }
@@ -339,6 +341,12 @@ impl State {
             _ if self.driver.is_deleting => {
                 return Err(Refusal::invalid("the namespace is being deleted").into());
             }
+            None if !operation.queue.is_empty() => {
+                let slowest = self.listeners.slowest(&operation.queue, round.now.time.millis());
+                return self.transact(batch, operation, round, |transaction| {
+                    transaction.trim_to_limits(slowest).map(outcome::Kind::Changed)
+                });
+            }
             None => return self.tidy(batch, operation, round).map(|writes| (done, writes)),
             Some(Kind::EndWait(end)) => self.end_wait(&operation.queue, end, round),
             Some(Kind::Clients(_)) => {
@@ -417,6 +425,7 @@ impl State {
             let mut transaction = Transaction::new(rows, time, round.now, batch, operation);
             transaction.taken_bytes = self.taken_bytes;
             let result = act(&mut transaction)?;
+            transaction.schedule_trims()?;
             Ok((result, transaction.next_expiry, transaction.has_posted, transaction.finish()))
         });
         let (result, next_expiry, has_posted, queues) =
@@ -459,7 +468,7 @@ impl State {
     }
 
     fn changed(&mut self, queue: OpenQueue, round: &mut Round<'_>) {
-        let OpenQueue { name, head, events, is_removed, observations, .. } = queue;
+        let OpenQueue { name, head, events, is_removed, is_trim_due, observations, .. } = queue;
         round.advanced.observations.extend(observations);
         if is_removed {
             round.events.remove(&name);
@@ -468,9 +477,9 @@ impl State {
         }
         // If that worker gets a job, the queue changes again, and it is the next one's turn.
         self.tasks.extend(self.waits.pop(&name, Awaited::Job));
-        let keep = events_max(&head.settings);
-        if head.events > keep.saturating_add(keep / 8) && !events.is_empty() {
-            self.add_chore(&name, Some(Kind::TrimEvents(TrimEvents { keep })));
+        let slowest = || self.listeners.slowest(&name, round.now.time.millis());
+        if is_trim_due || !events.is_empty() && head.needs_trim(slowest) {
+            self.add_chore(&name);
         }
         if !events.is_empty() {
             let new = || (Keys(head.number), head.last_event, EventBatch::default());
@@ -509,6 +518,7 @@ impl Rules for State {
             chores: BTreeSet::new(),
             clients: BTreeMap::new(),
             attended_until: None,
+            listeners: Listeners::default(),
             taken_bytes: super::TAKEN_BYTES,
         }
     }
@@ -546,12 +556,12 @@ impl Rules for State {
     }
 
     fn has_callers(&self) -> bool {
-        self.waits.len() > 0 || self.attended_until.is_some()
+        self.waits.len() > 0 || self.attended_until.is_some() || self.listeners.sweep_at.is_some()
     }
 
     fn deadline(&self) -> Option<Timestamp> {
         let expiry = self.next_expiry.filter(|_| !self.chores.contains(""));
-        let all = [expiry, self.waits.first_time(), self.attended_until];
+        let all = [expiry, self.waits.first_time(), self.attended_until, self.listeners.sweep_at];
         all.into_iter().flatten().min().map(Timestamp::from_millis)
     }
 
@@ -566,8 +576,9 @@ impl Rules for State {
         if self.attended_until.take_if(|until| *until <= now).is_some() {
             self.clients.clear();
         }
+        self.listeners.sweep(now);
         if self.driver.is_deleting || self.next_expiry.is_some_and(|at| at <= now) {
-            self.add_chore("", None);
+            self.add_chore("");
         }
     }
 
@@ -608,7 +619,12 @@ enum Writes {
 fn is_empty(outcome: &Outcome) -> bool {
     match &outcome.kind {
         Some(outcome::Kind::Taken(taken)) => taken.jobs.is_empty() && taken.ready.is_none(),
-        Some(outcome::Kind::Events(events)) => events.events.is_empty(),
+        Some(outcome::Kind::Events(events)) => events.events.is_empty() && events.missed.is_none(),
         _ => false,
     }
+}
+
+/// Whether an operation has only done a part of its work.
+fn has_cursor(outcome: &Outcome) -> bool {
+    matches!(&outcome.kind, Some(outcome::Kind::Changed(changed)) if changed.cursor.is_some())
 }

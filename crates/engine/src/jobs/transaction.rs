@@ -59,6 +59,8 @@ pub(super) struct OpenQueue {
     /// The new events, encoded.
     pub(super) events: Vec<Bytes>,
     pub(super) is_removed: bool,
+    /// Its events may be too old.
+    pub(super) is_trim_due: bool,
     pub(super) observations: Vec<Observation>,
 }
 
@@ -208,12 +210,14 @@ impl<'t> Transaction<'t> {
             stored,
             events: Vec::new(),
             is_removed: false,
+            is_trim_due: false,
         });
         Queue(self.queues.len() - 1)
     }
 
     pub(super) fn remove_queue(&mut self, queue: Queue) -> Decided<()> {
         self.queues[queue.0].is_removed = true;
+        self.cancel_trim(queue);
         self.remove_all(self.keys(queue).all().done())
     }
 
@@ -235,8 +239,25 @@ impl<'t> Transaction<'t> {
         let OpenQueue { head, events, .. } = &mut self.queues[queue.0];
         let last = head.last_event;
         head.last_event = EventId { time: last.time.max(self.time.now), number: last.number + 1 };
+        let encoded = event.encode_to_vec();
         head.events += 1;
-        events.push(event.encode_to_vec().into());
+        head.event_bytes += encoded.len() as u64;
+        events.push(encoded.into());
+    }
+
+    pub(super) fn request_trim(&mut self, queue: Queue) {
+        self.queues[queue.0].is_trim_due = true;
+    }
+
+    /// Makes sure that the events of each changed queue will expire.
+    pub(super) fn schedule_trims(&mut self) -> Decided<()> {
+        for index in 0..self.queues.len() {
+            let open = &self.queues[index];
+            if !open.is_removed && !open.events.is_empty() {
+                self.schedule_trim(Queue(index))?;
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn set_head(&mut self) -> Decided<SetHead> {

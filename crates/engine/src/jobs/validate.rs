@@ -77,6 +77,7 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
             holds(configure.ids_after() <= 1 << 52, "`idsAfter` must be at most 2^52")?;
             configure.set.iter().try_for_each(|settings| {
                 rate_limit(settings.rate_limit).and(millis("timeoutMs", settings.timeout_ms()))?;
+                millis("eventsAgeMs", settings.events_age_ms())?;
                 group_limits(settings.group_limits)
             })
         }
@@ -122,7 +123,10 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
             "`snapshot` needs a `state`",
         ),
         Kind::Get(get) => at_most("ids", get.ids.len(), NAMED_MAX),
-        Kind::Events(list) => list.after.as_deref().map(event_id).transpose().map(drop),
+        Kind::Events(list) => {
+            optional_name("listener", &list.listener)?;
+            list.after.as_deref().map(event_id).transpose().map(drop)
+        }
         Kind::Attend(attend) => {
             let client =
                 attend.client.as_ref().ok_or_else(|| Refusal::invalid("`client` is missing"))?;

@@ -40,6 +40,9 @@ impl Transaction<'_> {
     }
 
     fn remove_if_expired(&mut self, key: bytes::Bytes) -> Decided<()> {
+        if let Some(name) = keys::queue_of_trim_timer(&key) {
+            return self.fire_trim_timer(name, &key);
+        }
         let Some(mut at) = self.get::<Expiring>(&key)?.and_then(|row| row.expires_at) else {
             return Ok(());
         };

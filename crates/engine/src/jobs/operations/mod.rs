@@ -25,11 +25,14 @@ mod steps;
 mod take;
 mod tell;
 mod timeouts;
+mod trim;
 
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Changed, Counted, Ids, JobId, Note, Nothing, outcome};
+use proto::steadfast::jobs::v1::{
+    Changed, Counted, Ids, JobId, ListEvents, Note, Nothing, outcome,
+};
 
-pub(super) use self::events::{event_id, events_max};
+pub(super) use self::events::event_id;
 pub(super) use self::steps::REMOVAL;
 use super::refusal::Refusal;
 use super::transaction::{Decided, Transaction};
@@ -83,8 +86,8 @@ impl Transaction<'_> {
             Kind::RemoveScheduler(scheduler) => self.remove_scheduler(&scheduler.id).map(changed),
             Kind::Publish(publish) => self.publish(publish).map(Out::Events),
             Kind::TrimEvents(trim) => self.trim_events(trim.keep).map(Out::Changed),
-            Kind::Events(list) => self.list_events(list.after.as_deref()).map(Out::Events),
-            Kind::Attend(_) => self.list_events(None).map(Out::Events),
+            Kind::Events(list) => self.list_events(list).map(Out::Events),
+            Kind::Attend(_) => self.list_events(&ListEvents::default()).map(Out::Events),
             Kind::Take(take) => self.take(take).map(Out::Taken),
             Kind::EndWait(end) => self.give_back(end).map(done),
             Kind::Complete(complete) => self.complete(complete).map(Out::Ended),

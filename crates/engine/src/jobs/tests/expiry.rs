@@ -65,7 +65,7 @@ fn a_set_closes_when_its_last_queue_and_session_are_gone() {
     });
     world.call("other add");
     world.call("q obliterate");
-    (0..120).for_each(|_| world.pass(MINUTE));
+    (0..240).for_each(|_| world.pass(60 * MINUTE));
     assert!(world.set.is_open());
     assert_eq!(world.set.next_deadline(), None);
     world.call("other obliterate");

@@ -90,10 +90,8 @@ fn count_jobs(sets: &mut Sets) -> u64 {
 fn assert_no_trace(sets: &mut Sets) {
     assert_eq!(count_jobs(sets), 0);
     for world in &mut sets.worlds {
-        (0..200).for_each(|_| world.pass(3_600_000));
-        let is_event = |key: &[u8]| key[0] == 4 && key[5] == 11;
-        let left =
-            world.stored.keys().filter(|key| ![0, 1, 6, 8].contains(&key[0]) && !is_event(key));
+        (0..240).for_each(|_| world.pass(3_600_000));
+        let left = world.stored.keys().filter(|key| ![0, 1, 6, 8].contains(&key[0]));
         assert_eq!(Vec::from_iter(left), Vec::<&bytes::Bytes>::new());
     }
 }

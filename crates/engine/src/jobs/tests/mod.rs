@@ -1,6 +1,7 @@
 //! Tests of queue sets. The rules that BullMQ has, too, are tested through its API, in `clients/bullmq`.
 
 mod cache;
+mod events;
 mod expiry;
 mod flows;
 mod idle;
