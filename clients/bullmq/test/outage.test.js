@@ -7,6 +7,7 @@ const Redis = require('ioredis');
 const { WebSocketServer } = require('ws');
 const { steadfast } = require('..');
 const { Patience } = require('../src/patience');
+const { standIn } = require('../src/redis/stand-in');
 const { eventually, next, scene, startProxy } = require('./support');
 
 const quiet = (emitter) => emitter.on('error', () => {});
@@ -151,11 +152,11 @@ test('how long a producer waits', () => {
   assert.deepEqual(limits({ maxRetriesPerRequest: null }, 2000), [2000, 2000]);
 });
 
-/** A server that cannot store anything. */
-async function refusingServer(t) {
+/** A server that can read, but cannot store anything while the disk is full. */
+async function refusingServer(t, disk = { isFull: true }) {
   const server = new WebSocketServer({ host: '127.0.0.1', port: 0 });
   await once(server, 'listening');
-  const refusal = ({ id }) => ({ id, error: { code: 'unavailable', message: 'the disk is full' } });
+  const refusal = ({ id, op }) => (disk.isFull && op !== 'describe' ? { id, error: { code: 'unavailable', message: 'the disk is full' } } : { id, result: {} });
   server.on('connection', (socket) => socket.on('message', (text) => socket.send(JSON.stringify(JSON.parse(text).calls.map(refusal)))));
   t.after(() => server.close());
   return `http://127.0.0.1:${server.address().port}`;
@@ -171,6 +172,16 @@ describe('a client that cannot work says so', { concurrency: true }, () => {
     const queue = queueOf('mail', { connection: { maxRetriesPerRequest: 1 } });
     const [[error]] = await Promise.all([next(queue, 'error'), printed(/the disk is full/), assert.rejects(queue.add('a', {}), /the disk is full/)]);
     assert.match(error.message, /cannot take calls: the disk is full/);
+  });
+
+  test('the health check fails from the first refusal until the server stores again', async (t) => {
+    const disk = { isFull: true };
+    const queue = quiet(scene(t, steadfast({ url: await refusingServer(t, disk) })).queueOf('mail', { connection: { maxRetriesPerRequest: 1 }, skipMetasUpdate: true }));
+    const client = standIn(queue.getBackend());
+    await assert.rejects(queue.add('a', {}), /the disk is full/);
+    await assert.rejects(client.ping(), /the disk is full/);
+    disk.isFull = false;
+    assert.equal(await client.ping(), 'PONG');
   });
 
   test('a missing server is printed, although the program swallows the error', async (t) => {

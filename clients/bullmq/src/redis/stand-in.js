@@ -29,7 +29,7 @@ class StandIn extends EventEmitter {
   }
 
   ping = async () => {
-    await this.#backend.call('describe', {}, this.#backend.name ? this.#backend.queue : 'ping');
+    await this.#backend.connection.ping(this.#backend);
     return 'PONG';
   };
 
