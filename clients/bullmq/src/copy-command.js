@@ -18,6 +18,7 @@ Usage: steadfast-bullmq-copy --redis redis://HOST:6379 [--url http://HOST:7243] 
   --finished        Also copy completed and failed jobs.
   --wait SECONDS    Wait at most so long for the jobs that old workers run (default: until they end).
   --again           Copy queues anew that an earlier run has copied to another server.
+  --partial         Accept that other queues and databases of this Redis still have jobs.
   --close           Also close the queues in Redis, so that a forgotten producer gets an error from add.
   --reopen          Copy nothing, but take back --close. The queues stay paused.
   --undo            Copy nothing, but let the jobs run in Redis again. Only before the new program has started.
@@ -26,14 +27,14 @@ Usage: steadfast-bullmq-copy --redis redis://HOST:6379 [--url http://HOST:7243] 
 Without a QUEUE, it copies all queues. STEADFAST_API_KEY has the key, if the server needs one.
 Without --url, it uses STEADFAST_JOBS_URL or STEADFAST_URL. Without --namespace, it uses STEADFAST_JOBS_NAMESPACE,
 or STEADFAST_NAMESPACE if the URL comes from STEADFAST_URL.
-It exits with 1 if any work stays in Redis, or an old program has changed a copied job there.
+It exits with 1 if any work stays in Redis, also in other queues and databases, or an old program has changed a copied job there.
 You can stop it and run it again at any time.`;
 
 const GO_ON = 'Queues that it has paused in Redis must stay paused. Run the command again: it goes on where it has stopped.';
 
 function readArguments() {
   const strings = ['redis', 'url', 'namespace', 'wait'].map((name) => [name, { type: 'string' }]);
-  const flags = ['dry-run', 'finished', 'again', 'close', 'reopen', 'undo', 'force'].map((name) => [name, { type: 'boolean' }]);
+  const flags = ['dry-run', 'finished', 'again', 'partial', 'close', 'reopen', 'undo', 'force'].map((name) => [name, { type: 'boolean' }]);
   const options = { ...Object.fromEntries([...strings, ...flags]), prefix: { type: 'string', multiple: true }, help: { type: 'boolean', short: 'h' } };
   return parseArgs({ options, allowPositionals: true });
 }
@@ -47,7 +48,7 @@ function summaryOf({ counts: { jobs, finished, schedulers }, problems, staying }
 
 async function main() {
   const { values, positionals } = readArguments();
-  const { url, namespace, prefix, finished, again, close, 'dry-run': dryRun, wait = 'Infinity' } = values;
+  const { url, namespace, prefix, finished, again, partial, close, 'dry-run': dryRun, wait = 'Infinity' } = values;
   if (values.help) return console.log(USAGE);
   if (!values.redis) throw new Error(`--redis is missing\n\n${USAGE}`);
   if (!(wait.trim() && Number(wait) >= 0)) throw new Error(`--wait must be a number of seconds, but is ${wait}`);
@@ -64,7 +65,7 @@ async function main() {
     });
   }
   try {
-    const options = { redis, backend, prefix, finished, again, close, dryRun, waitMs: wait * 1000, report: console.log, onPause: () => (hasPaused = true) };
+    const options = { redis, backend, prefix, finished, again, partial, close, dryRun, waitMs: wait * 1000, report: console.log, onPause: () => (hasPaused = true) };
     if (values.undo) {
       const names = await undo({ ...options, force: values.force }, positionals);
       return console.log(names.length > 0 ? `Now resume these queues in Redis, and upsert their schedulers: ${names.join(', ')}` : 'There is nothing to undo.');

@@ -10,7 +10,7 @@ class Copy {
 
   /** Returns the numbers of jobs and schedulers that it has copied. If any stay in Redis, it copies the others and then fails. */
   async run(names) {
-    const { counts, problems } = await move(this.options, names ?? []);
+    const { counts, problems } = await move({ partial: true, ...this.options }, names ?? []);
     if (problems.length > 0) throw new Error(problems.join('\n'));
     return { jobs: counts.jobs, schedulers: counts.schedulers };
   }

@@ -2,6 +2,7 @@
 // One run of the copy, over all its queues (docs/migrate/from-bullmq.md).
 const { Findings } = require('./findings');
 const { Flows } = require('./flows');
+const { leftovers } = require('./leftovers');
 const { LABEL, QueueMove } = require('./queue-move');
 const { Source } = require('./source');
 const { Target } = require('./target');
@@ -17,6 +18,7 @@ const { awaitWorkers } = require('./workers');
  * @property {boolean} [dryRun] Changes nothing on either side.
  * @property {boolean} [finished] Also copies completed and failed jobs.
  * @property {boolean} [close] Also makes Redis fail each later add.
+ * @property {boolean} [partial] Jobs in queues and databases that the run does not copy are no problem.
  * @property {boolean} [again] Copies a queue anew that an earlier run has copied to another server.
  * @property {number} [waitMs] How long to wait for the jobs of old workers.
  */
@@ -34,6 +36,7 @@ const { awaitWorkers } = require('./workers');
 /** A run ends when a pass finds no new job. If so many do not get there, the old producers still work. */
 const PASSES_MAX = 5;
 const PROGRESS_MS = 5000;
+const ADD_BULK = 'add fails in a closed queue, but Bull hides that error from addBulk, which returns jobs without ids. Make sure that no such producer is left';
 
 /**
  * @param {Options} options
@@ -45,8 +48,6 @@ async function move(options, names) {
   const [source, findings] = [new Source(redis), new Findings()];
   const { queues, others } = await source.choose([prefix].flat(), names);
   if (others.length > 0) report(`These queues stay in Redis as they are: ${others.join(', ')}`);
-  const databases = await source.otherDatabases();
-  if (databases.length > 0) report(`These databases of Redis also have keys, and are not read: ${databases.join(', ')}`);
   const flows = new Flows(source, findings, withFinished, isDry);
   const context = { source, findings, flows, isDry, withFinished, target: new Target(backend), progress: progressOf(findings, report) };
   try {
@@ -63,6 +64,11 @@ async function move(options, names) {
     if (!isDry && options.close) for (const queue of queues) await queue.close();
     await copyAll(moves, context);
     for (const move of moves) await move.end();
+    if (options.close) queues.filter(({ library }) => library === 'Bull').forEach((queue) => findings.note(queue, ADD_BULK));
+    for (const { what, remedy } of await leftovers(source, others)) {
+      if (options.partial) report(`${what} has jobs that stay in Redis`);
+      else findings.problem(what, `it has jobs; ${remedy}, or leave them in Redis with --partial`);
+    }
     return findings;
   } finally {
     findings.notes.forEach((note) => report(note));

@@ -48,7 +48,7 @@ class Source {
     if (names.length === 0 && /cluster_enabled:1/.test(await this.#info('cluster'))) {
       throw new Error('this is one node of a Redis Cluster, which does not know all queues; name the queues that it has');
     }
-    await this.#discover(prefixes);
+    await this.discover(prefixes);
     const chosen = names.length > 0 ? await this.#named(prefixes, names) : await this.#all(prefixes);
     const queues = await Promise.all([...new Set(chosen)].map((name) => this.queue(name)));
     for (const queue of queues) queue.isChosen = true;
@@ -78,8 +78,8 @@ class Source {
     return chosen;
   }
 
-  /** @param {string[]} prefixes */
-  async #discover(prefixes) {
+  /** Returns the qualified names of all queues. @param {string[]} prefixes */
+  async discover(prefixes) {
     /** @type {Set<string>} */
     const keys = new Set();
     for await (const page of this.redis.scanStream({ match: SCANNED, count: 5000 })) {
@@ -89,6 +89,7 @@ class Source {
     const candidates = [...new Set([...keys].flatMap((key) => /^(.*:.+):(?:id|meta)$/s.exec(key)?.[1] ?? []))];
     const areQueues = await Promise.all(candidates.map((name) => this.#isQueue(name, prefixes)));
     this.#names = new Set(candidates.filter((_, index) => areQueues[index]));
+    return [...this.#names].sort();
   }
 
   /**
@@ -118,7 +119,7 @@ class Source {
   }
 
   /**
-   * Some providers and access rules forbid this command. It only improves messages.
+   * Some providers and access rules forbid this command. Then the run only knows its own database.
    * @param {string} section
    */
   #info(section) {

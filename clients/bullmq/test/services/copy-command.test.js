@@ -145,3 +145,18 @@ for (const library of ['v6', 'v5', 'bull']) {
     assert.equal((await adds[0]()).id, '2');
   });
 }
+
+test('it ends with 0 only if no queue of that Redis has a job left, or with --partial', async (t) => {
+  const { name, redis, connection, v6, bull, command } = await both(t);
+  const elsewhere = { connection: { ...connection, db: 3 } };
+  await Promise.all([v6.queue(), v6.queue(name, { prefix: 'shop' }), bull(`${name}-2`), v6.queue(`${name}-3`, elsewhere)].map((it) => it.add('job', {})));
+  await v6.queue(`${name}-empty`, { prefix: 'idle' }).waitUntilReady();
+  await redis.call('eval', "redis.call('select', 5) redis.call('set', 'cache:id', 1)", 0);
+  const left = ({ code, said }) => [code, [...said.matchAll(/^(.*) is not copied: it has jobs/gm)].map(([, what]) => what)];
+  const all = [`bull:${name}-2`, `shop:${name}`, `bull:${name}-3 in database 3`];
+  assert.deepEqual(left(await command('--dry-run', name)), [1, all]);
+  assert.deepEqual(left(await command(name)), [1, all]);
+  assert.deepEqual(left(await command(name, '--partial')), [0, []]);
+  assert.deepEqual(left(await command('--prefix', 'shop', '--prefix', 'bull')), [1, all.slice(2)]);
+  assert.deepEqual(left(await command('--redis', `${connection.path}?db=3`)), [0, []]);
+});

@@ -59,7 +59,7 @@ test('a flow stays whole in Redis while one of its queues is not named, or one o
   const [job, other] = [jobsIn(name), jobsIn(`${name}-other`)];
   const many = [...'xy'].map((id) => ({ ...job(id), data: 'x'.repeat(300_000) }));
   await v6.flows().addBulk([job('up', {}, other('a')), other('down', {}, job('b')), job('long', {}, ...many, { ...job('c'), name: 'x'.repeat(1001) }), job('plain')]);
-  const { problems } = await copy({}, name);
+  const { problems } = await copy({ partial: true }, name);
   assert.deepEqual([problems.length, problems.filter((it) => it.includes(`add the queue ${name}-other to`)).length, await names(queue)], [3, 2, ['plain']]);
   assert.match((await copy()).problems.join(), /^the flow of \S+:long is not copied: `name`/);
   assert.deepEqual([await names(queue), await names(queueOf(`${name}-other`))], [['plain', 'b', 'up'], ['a', 'down']]);
