@@ -6,7 +6,7 @@
 
 /**
  * All copies of this package share it, so that the last `preload` counts, and only one warns.
- * @type {{ current?: Preloaded, watchesRedis?: boolean, adapts?: boolean, adapted?: WeakSet<object> }}
+ * @type {{ current?: Preloaded, watchesRedis?: boolean, adapts?: boolean, adapted?: WeakSet<object>, stopsUnreached?: boolean, hasReportedUnreached?: boolean }}
  */
 const shared = (/** @type {any} */ (globalThis)[Symbol.for('steadfast-bullmq.preload')] ??= {});
 

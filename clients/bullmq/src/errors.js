@@ -1,8 +1,19 @@
 'use strict';
 // Applications match on the codes and texts of BullMQ's errors, so the server's refusals become those.
 
+const IS_REFUSAL = Symbol.for('steadfast-bullmq.refusal');
+
 /** A refusal of the server (docs/reference/job-protocol.md#errors). */
 class Refusal extends Error {
+  /** Each bundle of a program has its own copy of this class, and they share one connection. */
+  static [Symbol.hasInstance](error) {
+    return error?.[IS_REFUSAL] === true;
+  }
+
+  get [IS_REFUSAL]() {
+    return true;
+  }
+
   constructor({ code, message }) {
     super(message);
     this.code = code;

@@ -1,7 +1,6 @@
 'use strict';
 // Recognises each copy of BullMQ and Bull that is loaded. It adapts the supported versions, and stops the others.
 const { readFileSync } = require('node:fs');
-const { createRequire } = require('node:module');
 const { join } = require('node:path');
 const { adapts, allowsRedis, claim, shared } = require('./adapter');
 const { noteQueueOnRedis } = require('./redis/keys');
@@ -76,7 +75,7 @@ function adaptOrRefuse(module) {
   // It only connects to Redis if the program has chosen that backend for a queue.
   if (release === 'bullmq 6') return beforeConnecting(module, noteQueueOnRedis);
   if (release === 'bullmq 5') adaptBullMq5(module.exports);
-  else if (release === 'bull 4') module.exports = require('./bull').adapt(module.exports, createRequire(module.filename)) ?? module.exports;
+  else if (release === 'bull 4') module.exports = require('./bull').adapt(module.exports, (path) => module.require(path));
   else {
     beforeConnecting(module, () => refuse(library));
     // Its first queue may come hours later. By now, the program has loaded its `.env`.
@@ -85,9 +84,24 @@ function adaptOrRefuse(module) {
   if (!shared.current?.refusesRedis) beforeConnecting(module, () => warnOfRedis(library));
 }
 
-/** For a copy that Node does not load, because a bundle contains it. @param {any} bullmq Its exports. */
+/** @param {any} bullmq The exports of version 6. */
+function adaptBullMq6(bullmq) {
+  // A later `register` does not find this copy, so it looks the factory up each time.
+  bullmq.setDefaultBackendFactory(/** @this {unknown} */ function (/** @type {unknown[]} */ ...args) {
+    return shared.current?.factory.apply(this, args);
+  });
+  const prototype = bullmq.RedisConnection?.prototype;
+  if (!prototype?.init || !claim(prototype)) return;
+  const { init } = prototype;
+  prototype.init = function (/** @type {unknown[]} */ ...args) {
+    noteQueueOnRedis();
+    return init.apply(this, args);
+  };
+}
+
+/** For a copy that Node may not have loaded itself, such as one in a bundle. @param {any} bullmq Its exports. */
 function adaptBundled(bullmq) {
-  if (bullmq?.setDefaultBackendFactory) return void bullmq.setDefaultBackendFactory(shared.current?.factory);
+  if (bullmq?.setDefaultBackendFactory) return adaptBullMq6(bullmq);
   // A bundle has no manifest. Version 5 has introduced this key.
   const isVersion5 = bullmq?.QueueKeys && 'marker' in new bullmq.QueueKeys().getKeys('any');
   if (!isVersion5) throw new TypeError("The option `bundled` must be all exports of BullMQ 5 or 6, as from `import * as bullmq from 'bullmq'`.");

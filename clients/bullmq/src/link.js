@@ -3,6 +3,10 @@
 //
 // If the server is silent, or asks for it, the link opens another socket, and gives up the old one only then. So a false alarm costs a
 // handshake, and fails no call. It counts ticks and not time, because a job may keep this thread busy for long.
+
+// The webpack of Next.js replaces the optional package `bufferutil` with an empty one, on which `ws` would fail.
+// @ts-expect-error Only webpack defines it.
+if (typeof __webpack_require__ === 'function') process.env.WS_NO_BUFFER_UTIL ??= '1';
 const WebSocket = require('ws');
 const clock = require('./clock');
 

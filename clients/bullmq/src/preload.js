@@ -4,6 +4,7 @@ const Module = require('node:module');
 const { allowsRedis, shared } = require('./adapter');
 const { adaptOrRefuse } = require('./libraries');
 const { guardRedis } = require('./redis/guard');
+const { watchSockets } = require('./redis/wire');
 
 /** @typedef {(...args: any[]) => any} Factory */
 
@@ -20,6 +21,7 @@ const loadedModules = () => Object.values(require.cache ?? {}).filter((module) =
 function preload(factory, refusesRedis) {
   const isFirst = shared.current === undefined;
   shared.current = { factory, refusesRedis };
+  watchSockets();
   if (isFirst) forEachModule((module) => [serve, adaptOrRefuse, guardRedis].forEach((visit) => visit(module)));
   else loadedModules().forEach(serve);
 }

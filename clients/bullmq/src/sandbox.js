@@ -8,7 +8,8 @@ const threads = require('node:worker_threads');
 /** @typedef {{ options: import('./index').SteadfastOptions, refusesRedis: boolean }} Inheritance */
 
 const NAME = 'STEADFAST_JOBS_SANDBOX';
-const REGISTER = join(__dirname, 'register.js');
+/** A bundle in the format of ES modules has no `__dirname`. */
+const REGISTER = typeof __dirname === 'string' ? join(__dirname, 'register.js') : '';
 
 /** A child cannot have the debugger's port of its parent. */
 const ownFlags = () => process.execArgv.map((flag) => flag.replace(/^(--inspect[\w-]*)(=.*)?$/, '$1=0'));

@@ -51,6 +51,13 @@ for (const flag of ['--import', '--require']) {
   });
 }
 
+test('the flag reaches a process that is started without it', async (t) => {
+  const { name, queue } = scene(t);
+  const parent = write('parent.cjs', `require('node:child_process').execFileSync(process.execPath, process.argv.slice(2));`);
+  await run(['--import', 'steadfast-bullmq/register', parent, COPIES, name]);
+  assert.deepEqual(await names(queue), ['early', 'second']);
+});
+
 test('the line warns of a queue that it does not reach, unless Redis is allowed', async () => {
   const make = (copy) => `const queue = new (require('${copy}').Queue)('q', { connection: ${CONNECTION} }).on('error', () => {});`;
   const use = `setImmediate(() => queue.add('job', {}).catch(() => setImmediate(process.exit)));`;

@@ -1,6 +1,6 @@
 'use strict';
 // Runs Bull 4 on Steadfast (docs/migrate/bull-differences.md). Bull's classes and its worker loop stay; what touches Redis is replaced.
-const { adapts } = require('../adapter');
+const { adapts, claim } = require('../adapter');
 const { adaptAttempts } = require('./attempts');
 const { adaptChanges } = require('./changes');
 const { adaptGetters } = require('./getters');
@@ -39,6 +39,8 @@ function construct(Queue, queue, [name, ...rest]) {
  * @returns {any} The constructor that programs must use.
  */
 function adapt(Original, load) {
+  // Both the flag and the alias may reach the same copy.
+  if (!claim(Original.prototype)) return Original.prototype.constructor;
   const bull = { Queue: Original, Job: load('./job'), scripts: load('./scripts'), backoffs: load('./backoffs') };
   for (const adaptPart of [adaptAttempts, adaptChanges, adaptGetters, adaptProcessing, adaptRemoval, adaptRepeatables]) adaptPart(bull);
 

@@ -38,6 +38,8 @@ function noteQueueOnRedis() {
   known.hasQueueOnRedis = true;
 }
 
+const hasQueueOnRedis = () => known.hasQueueOnRedis === true;
+
 /**
  * The part of a key or pattern after the name of its queue. Keys that the libraries do not use are the program's own.
  * @param {string} key
@@ -76,4 +78,4 @@ function findQueueKey(command, args) {
   return undefined;
 }
 
-module.exports = { findQueueKey, libraryOf, noteQueue, noteQueueOfBull, noteQueueOnRedis };
+module.exports = { findQueueKey, hasQueueOnRedis, libraryOf, noteQueue, noteQueueOfBull, noteQueueOnRedis };

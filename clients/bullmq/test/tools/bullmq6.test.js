@@ -1,0 +1,2 @@
+'use strict';
+require('./ways-to-start').testTools('BullMQ 6');
