@@ -14,12 +14,12 @@ const { filesOf, originalOf } = require('./alias-packages');
 
 const USAGE = `Puts the app in this folder on Steadfast, however it is started: by a bundler, Next.js, Jest, Vitest, Bun or PM2.
 
-Usage: steadfast-bullmq-alias [--undo]
+Usage: steadfast-bullmq-alias
 
 For bullmq and bull in package.json, it writes a small package that takes the library's name. The library itself stays, as
 bullmq-original or bull-original. Afterwards, install the dependencies, and commit the new files.
 
-  --undo  Give the names back to the libraries.`;
+To go back to Redis, restore package.json and the lock file, delete node_modules, and install.`;
 
 /** The major versions that can use Steadfast. @type {Record<Library, number[]>} */
 const MAJORS = { bullmq: [5, 6], bull: [4] };
@@ -103,23 +103,10 @@ function alias() {
   save();
 }
 
-function undo() {
-  const { manifest, save } = openManifest();
-  const aliased = listedIn(manifest).filter(({ library, dependencies }) => isAliased(library, dependencies));
-  if (aliased.length === 0) throw new Error(`${MANIFEST} has no alias.`);
-  for (const { library, dependencies } of aliased) {
-    dependencies[library] = dependencies[originalOf(library)].replace(`npm:${library}@`, '');
-    delete dependencies[originalOf(library)];
-    console.log(`${library} will use Redis.`);
-  }
-  save();
-  for (const { library } of aliased) fs.rmSync(fileOf(library), { force: true });
-}
-
 function main() {
-  const { values } = parseArgs({ options: { undo: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } } });
+  const { values } = parseArgs({ options: { help: { type: 'boolean', short: 'h' } } });
   if (values.help) return console.log(USAGE);
-  (values.undo ? undo : alias)();
+  alias();
   console.log('Now install the dependencies, for example with "npm install". Until then, nothing changes.');
 }
 

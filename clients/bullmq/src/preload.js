@@ -12,7 +12,8 @@ const CHOOSES_BACKEND = /[\\/]utils[\\/]create-backend\.js$/;
 const CONNECTS_TO_REDIS = /[\\/]classes[\\/]redis-connection\.js$/;
 const HAS_WORKER = /[\\/]classes[\\/]worker\.js$/;
 
-const loadedModules = () => Object.values(require.cache ?? {}).filter((module) => module !== undefined);
+/** Before an `import` runs, Node puts empty entries into the cache for the files whose exports it has looked up. */
+const loadedModules = () => /** @type {NodeJS.Module[]} */ (Object.values(require.cache ?? {}).filter((module) => module && module.loaded !== false));
 
 /**
  * @param {Factory} factory

@@ -23,7 +23,7 @@ function appWith(t, manifest, installed) {
   return { folder, node, command: (...args) => node(require.resolve('../src/alias-command'), ...args), manifest: () => fs.readFileSync(join(folder, 'package.json'), 'utf8') };
 }
 
-test('the command keeps the version and the layout of the manifest, and can be undone', (t) => {
+test('the command keeps the version and the layout of the manifest, and can run again', (t) => {
   const saved = (dependencies) => `${JSON.stringify({ dependencies }, null, '\t')}\n`.replaceAll('\n', '\r\n');
   const app = appWith(t, `\uFEFF${saved({ bull: '^4.0.0', 'steadfast-bullmq': '*' })}`, { bull: 'bull', 'bull-original': 'bull' });
   const archive = join(app.folder, 'steadfast-alias-bull.tgz');
@@ -31,7 +31,6 @@ test('the command keeps the version and the layout of the manifest, and can be u
   assert.deepEqual([app.command().status, app.manifest()], [0, aliased]);
   const first = fs.readFileSync(archive);
   assert.deepEqual([app.command().status, app.manifest(), fs.readFileSync(archive)], [0, aliased, first]);
-  assert.deepEqual([app.command('--undo').status, app.manifest(), fs.existsSync(archive)], [0, saved({ bull: '4.16.5', 'steadfast-bullmq': '*' }), false]);
 });
 
 test('the command says what is missing, and changes nothing', (t) => {

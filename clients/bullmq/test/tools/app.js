@@ -78,4 +78,4 @@ class App {
 
 const newApp = async (parent, release) => new App(parent, VERSIONS[release], (await redis).path);
 
-module.exports = { BUN, NEXTJS, NODE, NPM_INSTALL, VERSIONS, assertStops, assertWorks, newApp, npx, tool };
+module.exports = { BUN, NEXTJS, NODE, NPM_INSTALL, assertStops, assertWorks, newApp, npx, tool };

@@ -1,28 +1,25 @@
 'use strict';
-const assert = require('node:assert/strict');
 const { tmpdir } = require('node:os');
 const { test } = require('node:test');
-const { BUN, NODE, NPM_INSTALL, VERSIONS, assertWorks, newApp, npx } = require('./app');
+const { BUN, NODE, assertWorks, newApp, npx } = require('./app');
 
+const PNPM = npx('pnpm@10.34.11', 'pnpm');
+const YARN = npx('@yarnpkg/cli-dist@4.19.0', 'yarn');
 const MANAGERS = {
-  npm: { install: NPM_INSTALL, exec: ['npx'], node: [NODE] },
-  pnpm: { install: npx('pnpm@10.34.11', 'pnpm', 'install', '--no-frozen-lockfile'), exec: npx('pnpm@10.34.11', 'pnpm', 'exec'), node: [NODE] },
-  yarn: { install: npx('@yarnpkg/cli-dist@4.19.0', 'yarn', 'install', '--no-immutable', '--mode', 'skip-build'), exec: npx('@yarnpkg/cli-dist@4.19.0', 'yarn'), node: [NODE, '--require', './.pnp.cjs'] },
-  bun: { install: [BUN, 'install', '--ignore-scripts'], exec: [BUN, 'run'], node: [BUN] },
+  npm: { cli: ['npm', '--no-audit'], install: ['install'], exec: 'exec', node: [NODE] },
+  pnpm: { cli: PNPM, install: ['install', '--no-frozen-lockfile'], exec: 'exec', node: [NODE] },
+  yarn: { cli: YARN, install: ['install', '--no-immutable'], exec: 'run', node: [NODE, '--require', './.pnp.cjs'] },
+  bun: { cli: [BUN], install: ['install', '--ignore-scripts'], exec: 'run', node: [BUN] },
 };
 
-for (const [manager, { install, exec, node }] of Object.entries(MANAGERS)) {
-  test(`${manager} installs the alias, and takes it back`, async (t) => {
+for (const [manager, { cli, install, exec, node }] of Object.entries(MANAGERS)) {
+  test(`${manager} installs the alias`, async (t) => {
     const app = await newApp(tmpdir(), 'BullMQ 5');
     t.after(() => app.remove());
     // Yarn does not read npm's settings.
     const registry = (await app.run(['npm', 'config', 'get', 'registry'])).stdout.trim();
-    Object.assign(app.env, { YARN_NPM_REGISTRY_SERVER: registry, YARN_UNSAFE_HTTP_WHITELIST: new URL(registry).hostname, YARN_ENABLE_TELEMETRY: '0' });
-    const change = (...flags) => app.run([...exec, 'steadfast-bullmq-alias', ...flags]).then(() => app.run(install));
-    await app.run(install).then(() => change());
+    Object.assign(app.env, { YARN_NPM_REGISTRY_SERVER: registry, YARN_UNSAFE_HTTP_WHITELIST: new URL(registry).hostname, YARN_ENABLE_TELEMETRY: '0', YARN_ENABLE_SCRIPTS: '0' });
+    for (const args of [install, [exec, 'steadfast-bullmq-alias'], install]) await app.run([...cli, ...args]);
     await assertWorks(t, (env) => app.run([...node, '--eval', `require('./work.cjs').work(process.env.QUEUE)`], env));
-    await change('--undo');
-    const { stdout } = await app.run([...node, '--print', `require('bullmq/package.json').version`]);
-    assert.equal(stdout.trim(), VERSIONS['BullMQ 5']);
   });
 }
