@@ -1,0 +1,6 @@
+'use strict';
+
+exports.config = { name: 'limited', schedule: '* * * * * *', numberOfExecutions: 3 };
+exports.default = async () => {
+  await fetch(`${process.env.LEDGER_URL}/limited/${process.pid}`);
+};
