@@ -138,6 +138,9 @@ pub(super) const KUBECTL: Need =
     need("kubectl", "command -v kubectl", Source::Conda("kubernetes-client=1.34.3"));
 pub(crate) const MDBOOK: Need =
     need("mdbook", "mdbook --version | grep -F v0.5.", Source::Conda("mdbook=0.5.2"));
+/// n8n needs it. It is not on the PATH, so that the other suites keep the machine's version.
+pub(super) const NODE_24: Need =
+    need("node-24", "test -x target/programs/node-24/bin/node", Source::Conda("nodejs=24.16.0"));
 pub(super) const SEAWEEDFS: Need =
     need("weed", r#"command -v "$WEED""#, Source::Conda("seaweedfs=4.18"));
 pub(super) const TEMPORAL: Need =

@@ -186,6 +186,9 @@ pub(super) const SUITES: &[Suite] = &[
     suite("small-sdk-nextjs", Nightly, Test, &[],
         "tests/prepare nextjs && tests/run node --test clients/workflows/test/nextjs/*.test.js")
         .paths(&[SMALL_SDK, "clients/workflows/test/{nextjs,project.js} docs/guides/small-sdk-nextjs.md"]),
+    suite("ways-to-start", Nightly, Test, &[REDIS],
+        "tests/prepare nextjs && tests/run --server node --test clients/bullmq/test/tools/*.test.js")
+        .paths(&[BULLMQ, "clients/bullmq/test/tools"]),
     suite("steps-nightly", Nightly, Test, &[POSTGRES, GIT, HISTORY],
         "tests/run pytest tests/steps -n 2 -m nightly")
         .paths(&[SMALL_SDK, "tests/steps"]),
@@ -258,6 +261,10 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run --three-nodes tests/sdk/rust/run && tests/run --three-nodes tests/samples rust && samples/run embedded")
         .after(&RUST_SDK)
         .paths(&["tests/{samples,sdk/rust} samples/{Cargo.*,embedded,run,rust} crates/steadfast/{src/server*,tests}"]),
+    // The first install and each start of an application take both cores of a small machine.
+    suite("applications", Nightly, Exclusive, &[POSTGRES, REDIS, NODE_24],
+        "tests/prepare applications && tests/run --server node --test --test-concurrency=1 tests/applications/*.test.js")
+        .paths(&[BULLMQ, "tests/applications"]),
     // Three replicas take both cores of a small machine.
     suite("cassandra/stores", Nightly, Exclusive, &[LINUX, JAVA],
         "tests/run --cassandra cargo test --workspace --test stores --features steadfast/cassandra --target-dir target/cassandra \
