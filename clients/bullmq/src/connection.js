@@ -87,14 +87,6 @@ class Connection {
     return this.#link.isOpen;
   }
 
-  /** A health check. After a refusal, only a write can show that the server works again. This one stores just its receipt. */
-  async ping(backend) {
-    const queue = backend.name ? backend.queue : 'ping';
-    if (!this.#isRefusing) return void (await backend.call('describe', {}, queue));
-    await backend.call('endDeduplication', { id: this.#session, jobId: this.#session }, queue);
-    this.#isRefusing = false;
-  }
-
   /** What can be sent to another process or thread: the last key in place of a function, and no functions or handles of TLS. */
   plainCredentials() {
     const { apiKey, tls } = this.credentials;

@@ -29,6 +29,14 @@ const unreachable = (why) => Object.assign(new Error(why), { code: 'ECONNREFUSED
 /** Whether it is one of the two errors above. */
 const isAway = (error) => error.code === 'ECONNREFUSED' || error.message === closed().message;
 
+/** Prints that listeners have missed events, and returns that as an error. */
+function warnOfGap(queue, missed, after) {
+  const message = `The listeners of the queue ${queue} have missed ${missed} events after ${after}, which the server no longer has. A wait for a job that has ended meanwhile may never end.`;
+  const code = 'STEADFAST_EVENTS_MISSED';
+  process.emitWarning(message, { code });
+  return Object.assign(new Error(message), { code, missed });
+}
+
 const TEXTS = {
   'job-not-found': [-1, ({ id }) => `Missing key for job ${id}.`],
   'lock-lost': [-2, ({ id }) => `Missing lock for job ${id}.`],
@@ -73,4 +81,4 @@ const asAddError = (jobs) => (error) => {
   }
 };
 
-module.exports = { Refusal, asAddError, asBullMq, closed, isAway, unreachable };
+module.exports = { Refusal, asAddError, asBullMq, closed, isAway, unreachable, warnOfGap };

@@ -2,6 +2,7 @@
 // The part of a backend that only reads.
 const { Base } = require('./base');
 const { eventFields, jobJson, keyOf, schedulerFields, text, whole } = require('./convert');
+const { warnOfGap } = require('./errors');
 const { numberOf, placeOf } = require('./cursors');
 const { endless } = require('./patience');
 
@@ -271,7 +272,9 @@ class Getters extends Base {
   async readEvents(id, blockMs) {
     // BullMQ repeats its id after an answer without events. The server would report a gap after that id again and again.
     const after = id === '$' || id === this.#fruitlessId ? (this.#position ?? (await this.attended)?.lastId) : id;
-    const { events, lastId } = await this.listen(after, whole(blockMs, WAIT_MAX_MS) || WAIT_MAX_MS);
+    const { events, lastId, missed } = await this.listen(after, whole(blockMs, WAIT_MAX_MS) || WAIT_MAX_MS);
+    // On Redis, a program that names an old event gets those that are left, without a word.
+    if (missed && (id === '$' || this.#position !== undefined)) warnOfGap(this.name, missed, after);
     [this.#position, this.#fruitlessId] = [lastId, events.length === 0 ? id : undefined];
     return events.length === 0 ? null : [[this.toKey('events'), events.map((event) => [event.id, eventFields(event)])]];
   }

@@ -156,7 +156,7 @@ test('how long a producer waits', () => {
 async function refusingServer(t, disk = { isFull: true }) {
   const server = new WebSocketServer({ host: '127.0.0.1', port: 0 });
   await once(server, 'listening');
-  const refusal = ({ id, op }) => (disk.isFull && op !== 'describe' ? { id, error: { code: 'unavailable', message: 'the disk is full' } } : { id, result: {} });
+  const refusal = ({ id, op }) => (disk.isFull && op !== 'describe' ? { id, error: { code: 'unavailable', message: 'the disk is full' } } : { id, result: disk.isFull ? { serverFault: 'the disk is full' } : {} });
   server.on('connection', (socket) => socket.on('message', (text) => socket.send(JSON.stringify(JSON.parse(text).calls.map(refusal)))));
   t.after(() => server.close());
   return `http://127.0.0.1:${server.address().port}`;
@@ -174,11 +174,10 @@ describe('a client that cannot work says so', { concurrency: true }, () => {
     assert.match(error.message, /cannot take calls: the disk is full/);
   });
 
-  test('the health check fails from the first refusal until the server stores again', async (t) => {
+  test('the health check fails while the server accepts no work', async (t) => {
     const disk = { isFull: true };
     const queue = quiet(scene(t, steadfast({ url: await refusingServer(t, disk) })).queueOf('mail', { connection: { maxRetriesPerRequest: 1 }, skipMetasUpdate: true }));
     const client = standIn(queue.getBackend());
-    await assert.rejects(queue.add('a', {}), /the disk is full/);
     await assert.rejects(client.ping(), /the disk is full/);
     disk.isFull = false;
     assert.equal(await client.ping(), 'PONG');

@@ -132,8 +132,9 @@ async fn carry_out(
     let outcomes = if refusals.iter().all(Option::is_some) {
         Vec::new()
     } else if first.kind.as_ref().map(Class::of) == Some(Class::Read) {
-        let outcome = shards.read_jobs(namespace, &set, first, now()).await?;
+        let mut outcome = shards.read_jobs(namespace, &set, first, now()).await?;
         shards.confirm().await?;
+        add_server_fault(frontend, first, &mut outcome).await;
         vec![outcome]
     } else if !Access::Worker.is_given(&metadata.principal, Target::Namespace(namespace))
         && !exists(frontend, namespace, &set).await?
@@ -151,6 +152,17 @@ async fn carry_out(
         .into_iter()
         .filter_map(|refusal| refusal.map(Outcome::from).or_else(|| outcomes.next()));
     Ok(JobsResponse { outcomes: outcomes.collect() })
+}
+
+/// A node that stops is no fault of the server, because its clients move to another one.
+async fn add_server_fault(frontend: &Frontend, operation: &Operation, outcome: &mut Outcome) {
+    if let Some(operation::Kind::Describe(asked)) = &operation.kind
+        && asked.checks_server
+        && let Some(outcome::Kind::Queue(queue)) = &mut outcome.kind
+    {
+        let fault = frontend.ready().await.err().filter(|fault| *fault != node::Fault::Stopping);
+        queue.server_fault = fault.map(|fault| fault.to_string());
+    }
 }
 
 async fn exists(

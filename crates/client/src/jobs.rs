@@ -52,7 +52,7 @@ impl<'a, C: JobCaller> JobQueue<'a, C> {
     }
 
     reads! {
-        describe() -> Queue { Kind::Describe(Nothing {}) => Queue }
+        describe() -> Queue { Kind::Describe(Default::default()) => Queue }
         clients() -> Clients { Kind::Clients(Nothing {}) => Clients }
         get(get: Get) -> Jobs { Kind::Get(get) => Jobs }
         list(list: List) -> Jobs { Kind::List(list) => Jobs }

@@ -6,7 +6,7 @@ from typing import Any, NoReturn
 from ._caller import Caller
 from ._connection import Server
 from ._convert import Json, event_entry, queue_of, rate_limit_of, text, whole
-from ._errors import RefusedError, UnsupportedError
+from ._errors import RefusedError, UnsupportedError, log
 from ._getters import Getters
 from ._worker import REFUSAL_PAUSE_S, WAIT_MAX_MS
 
@@ -120,5 +120,7 @@ class EventCommands(_NoRedis):
         # BullMQ repeats its id after an answer without events. The server would report a gap after that id again and again.
         position = self._position if after in ("$", self._fruitless_id) else after
         page = await self.caller.call(queue, "events", {"after": position, "waitMs": wait_ms, "listener": self._client["id"]}, waits=True)
+        if page.get("missed") and position == self._position:
+            log.warning("The listeners of the queue %s have missed %s events after %s, which the server no longer has", queue, page["missed"], position)
         self._position, self._fruitless_id = page["lastId"], None if page["events"] else after
         return list(page["events"])

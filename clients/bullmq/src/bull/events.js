@@ -1,7 +1,7 @@
 'use strict';
 // Turns the server's stream of events into those that Bull gets from Redis's channels.
 const clock = require('../clock');
-const { isAway } = require('../errors');
+const { isAway, warnOfGap } = require('../errors');
 const { STALLED } = require('./convert');
 const { isLockId } = require('./locks');
 
@@ -9,7 +9,6 @@ const { isLockId } = require('./locks');
 
 const WAIT_MS = 60_000;
 const ERROR_PAUSE_MS = 1000;
-const GAP = 'STEADFAST_EVENTS_MISSED';
 /** The queue that has caused one of these also emits it without `global:`. */
 const OF_CAUSE = ['waiting', 'duplicated', 'debounced'];
 /** The stream may have dropped the events of so old changes. */
@@ -122,7 +121,7 @@ class Events {
   async #read(reader) {
     /** @type {{ events: Fields[], lastId: string, missed?: number }} */
     const { events, lastId, missed } = await reader.listen(this.#position, WAIT_MS);
-    if (missed) this.#reportGap(missed);
+    if (missed) emitSafely(this.#queue, 'error', warnOfGap(this.#queue.name, missed, this.#position));
     this.#position = lastId;
     await Promise.allSettled(this.#ahead);
     await new Promise((resolve) => clock.setImmediate(resolve));
@@ -131,13 +130,6 @@ class Events {
     // The server's own event would also wait for the active and the delayed jobs.
     const { counts } = await reader.call('describe');
     if (counts.waiting + counts.prioritized === 0) emitSafely(this.#queue, 'global:drained');
-  }
-
-  /** It is also printed, because Bull ignores an error for which the program has no listener. @param {number} missed */
-  #reportGap(missed) {
-    const message = `The listeners of the queue ${this.#queue.name} have missed ${missed} events after ${this.#position}, which the server no longer has. job.finished() may never end for a job that was removed meanwhile.`;
-    process.emitWarning(message, { code: GAP });
-    emitSafely(this.#queue, 'error', Object.assign(new Error(message), { code: GAP, missed }));
   }
 
   /** @param {Fields} event */

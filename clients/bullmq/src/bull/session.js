@@ -66,7 +66,7 @@ class Session {
   limitEvents() {
     if (this.hasLimitedEvents) return;
     this.hasLimitedEvents = true;
-    const configured = this.backend.call('configure', { set: { eventsAgeMs: BULL_EVENTS_AGE_MS } });
+    const configured = this.backend.call('configure', { defaultEventsAgeMs: BULL_EVENTS_AGE_MS });
     configured.catch((/** @type {Error} */ error) => (this.hasLimitedEvents = !isAway(error)));
   }
 

@@ -1,6 +1,7 @@
 'use strict';
 // What `queue.client` is in BullMQ 5 and Bull. It answers health checks and simple reads, and refuses other commands.
 const { EventEmitter } = require('node:events');
+const { unreachable } = require('../errors');
 const { isClient, redisOptionsOf } = require('../patience');
 const { findQueueKey } = require('./keys');
 const { answerOf } = require('./reads');
@@ -29,7 +30,8 @@ class StandIn extends EventEmitter {
   }
 
   ping = async () => {
-    await this.#backend.connection.ping(this.#backend);
+    const { serverFault } = await this.#backend.call('describe', { checksServer: true }, this.#backend.name ? this.#backend.queue : 'ping');
+    if (serverFault) throw unreachable(`Steadfast accepts no work: ${serverFault}`);
     return 'PONG';
   };
 

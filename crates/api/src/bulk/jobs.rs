@@ -8,8 +8,8 @@ use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{BulkTarget, ChangeJobsRequest, ReadJobsRequest, SearchProgress};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    Batch, Get, Guard, Job, JobId, JobState, Jobs, Nothing, Operation, Outcome, Remove, Retry,
-    Search, outcome,
+    Batch, Get, Guard, Job, JobId, JobState, Jobs, Operation, Outcome, Remove, Retry, Search,
+    outcome,
 };
 use uuid::Uuid;
 
@@ -38,7 +38,7 @@ impl Selection {
     }
 
     pub(super) async fn check_queue(&self) -> Result<(), WireError> {
-        match self.read(Kind::Describe(Nothing {})).await? {
+        match self.read(Kind::Describe(Default::default())).await? {
             Some(outcome::Kind::Queue(queue)) if queue.exists => Ok(()),
             _ => {
                 let name = text::cut(&self.action.job_queue, 200);

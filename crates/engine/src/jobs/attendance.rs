@@ -2,10 +2,11 @@
 
 use prost::Message as _;
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Client, Clients, Operation, outcome};
+use proto::steadfast::jobs::v1::{Batch, Client, Clients, Events, Operation, outcome};
 
-use super::operations::event_id;
+use super::operations::{event_id, text_of};
 use super::set::State;
+use crate::values::formats::queue_set::EventId;
 
 /// How long a client counts after `attend`, and how many clients a set remembers.
 const ATTENDANCE_MS: i64 = 30_000;
@@ -33,18 +34,26 @@ impl State {
     }
 
     /// A listener has read all events up to its `after`. It may never get the answer, so the events in that do not count.
-    pub(super) fn note_listener(
-        &mut self,
-        operation: &Operation,
-        outcome: &outcome::Kind,
-        now: i64,
-    ) {
-        if let (Some(Kind::Events(list)), outcome::Kind::Events(found)) = (&operation.kind, outcome)
-            && let Some(id) = &list.listener
-            && let Ok(after) = event_id(list.after.as_ref().unwrap_or(&found.last_id))
+    ///
+    /// Clients of earlier releases name no listener, so the session stands in for it.
+    pub(super) fn note_listener(&mut self, batch: &Batch, found: &mut Events, now: i64) {
+        let [Operation { queue, kind: Some(Kind::Events(list)), .. }] = &batch.operations[..]
+        else {
+            return;
+        };
+        let of_session = (list.wait_ms > 0 && !batch.session.is_empty()).then_some(&batch.session);
+        let Some(id) = list.listener.as_ref().or(of_session) else { return };
+        let Ok(after) = event_id(list.after.as_ref().unwrap_or(&found.last_id)) else { return };
+        if let Some(last) = self.listeners.obliterated_at(queue, id)
+            && list.listener.is_some()
+            && after.time <= last.time
+            && after.number < last.number
         {
-            self.listeners.note(&operation.queue, id, after, now);
+            let missed = Some(last.number - after.number);
+            let last_id = text_of(EventId { number: 0, ..last });
+            *found = Events { events: Vec::new(), last_id, missed };
         }
+        self.listeners.note(queue, id, after, now);
     }
 
     pub(super) fn clients_of(&self, queue: &str, now: i64) -> outcome::Kind {

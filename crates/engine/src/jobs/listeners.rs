@@ -20,13 +20,15 @@ pub(super) struct Listeners {
 struct Position {
     after: EventId,
     counts_until: i64,
+    /// The last event of its queue, if that was obliterated since the listener's last call.
+    obliterated_at: Option<EventId>,
 }
 
 impl Listeners {
     pub(super) fn note(&mut self, queue: &str, id: &str, after: EventId, now: i64) {
         let (key, counts_until) = ((queue.to_owned(), id.to_owned()), now + SILENCE_MAX_MS);
         if self.positions.len() < LISTENERS_MAX || self.positions.contains_key(&key) {
-            self.positions.insert(key, Position { after, counts_until });
+            self.positions.insert(key, Position { after, counts_until, obliterated_at: None });
             self.sweep_at.get_or_insert(counts_until);
         }
     }
@@ -34,6 +36,18 @@ impl Listeners {
     pub(super) fn remove(&mut self, queue: &str, id: &str) {
         self.positions.remove(&(queue.to_owned(), id.to_owned()));
         self.sweep_at = self.sweep_at.filter(|_| !self.positions.is_empty());
+    }
+
+    /// The events of a queue are gone up to `last`, and its next ones are numbered from 1 again.
+    pub(super) fn note_obliterated(&mut self, queue: &str, last: EventId) {
+        let from = self.positions.range_mut((queue.to_owned(), String::new())..);
+        for (_, position) in from.take_while(|((name, _), _)| name == queue) {
+            position.obliterated_at.get_or_insert(last);
+        }
+    }
+
+    pub(super) fn obliterated_at(&self, queue: &str, id: &str) -> Option<EventId> {
+        self.positions.get(&(queue.to_owned(), id.to_owned()))?.obliterated_at
     }
 
     /// The last event that all listeners of a queue have read, if it has any.

@@ -208,7 +208,7 @@ impl State {
             }
             Pause::Waits(again_at) => {
                 self.tasks.extend(self.waits.pop_with_other_limits(&task));
-                self.waits.add(task, again_at);
+                self.waits.add(Task { has_waited: true, ..task }, again_at);
             }
             Pause::None if !is_gone && task.outcomes.len() < task.batch.operations.len() => {
                 self.tasks.push_back(task)
@@ -260,7 +260,10 @@ impl State {
             {
                 Ok((mut outcome, writes)) => {
                     self.wake_few(operation, &mut outcome, now, &mut turn);
-                    self.note_listener(operation, &outcome, now);
+                    // Its listener may have left while the call has waited.
+                    if let (outcome::Kind::Events(found), false) = (&mut outcome, task.has_waited) {
+                        self.note_listener(batch, found, now);
+                    }
                     has_written |= writes == Writes::Some;
                     Outcome { kind: Some(outcome) }
                 }
@@ -472,6 +475,8 @@ impl State {
         round.advanced.observations.extend(observations);
         if is_removed {
             round.events.remove(&name);
+            let number = head.last_event.number.saturating_sub(events.len() as u64);
+            self.listeners.note_obliterated(&name, EventId { number, ..head.last_event });
             self.wake_ups.forget(&name);
             return;
         }

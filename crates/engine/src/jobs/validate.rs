@@ -75,6 +75,7 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
         Kind::Configure(configure) => {
             // Later ids must stay exact as numbers of JavaScript.
             holds(configure.ids_after() <= 1 << 52, "`idsAfter` must be at most 2^52")?;
+            millis("defaultEventsAgeMs", configure.default_events_age_ms())?;
             configure.set.iter().try_for_each(|settings| {
                 rate_limit(settings.rate_limit).and(millis("timeoutMs", settings.timeout_ms()))?;
                 millis("eventsAgeMs", settings.events_age_ms())?;

@@ -25,6 +25,7 @@ pub(super) struct Task {
     pub(super) locks_until: Option<i64>,
     /// It goes on when this many reads have ended. 0 unless its present operation has missed a row.
     pub(super) needs_reads: u64,
+    pub(super) has_waited: bool,
     /// The set has given it to itself.
     pub(super) is_chore: bool,
 }

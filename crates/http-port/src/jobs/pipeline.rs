@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn a_read_waits_for_earlier_changes_of_its_set_only() {
-        let (change, read) = (Kind::Pause(Nothing {}), Kind::Describe(Nothing {}));
+        let (change, read) = (Kind::Pause(Nothing {}), Kind::Describe(Default::default()));
         let mut pipeline = Pipeline::default();
         pipeline.push(call(1, "a", change.clone(), 1));
         let (mut first, _) = begin(&mut pipeline);

@@ -5,9 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use engine::explain::ExplainContext;
 use engine::explain::job::{Chain, JobQueue, Member, of_job};
 use engine::jobs::api::operation::Kind;
-use engine::jobs::api::{
-    ChildState, Get, Job, JobKey, JobState, List, ListChildren, Nothing, Queue,
-};
+use engine::jobs::api::{ChildState, Get, Job, JobKey, JobState, List, ListChildren, Queue};
 use engine::jobs::read::{Family, families};
 use engine::jobs::set_of;
 
@@ -155,7 +153,7 @@ impl Diagnosis<'_> {
                     && explained.insert(kind)
                 {
                     let described: Queue =
-                        read!(self, &end.queue, Kind::Describe(Nothing {}) => Queue);
+                        read!(self, &end.queue, Kind::Describe(Default::default()) => Queue);
                     let queue = self.queue_of_job(described, &end.job, server).await?;
                     found.push(Chain { why: of_job(&end.job, &queue, None, server), end });
                 }

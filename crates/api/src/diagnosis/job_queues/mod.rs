@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use engine::explain::job::{JobQueue, Suspicion, of_job, of_queue, problems, suspicion};
 use engine::explain::{ExplainContext, NEGLECTED_AFTER};
 use engine::jobs::api::operation::Kind;
-use engine::jobs::api::{Get, Job, JobKey, Nothing, Queue};
+use engine::jobs::api::{Get, Job, JobKey, Queue};
 use engine::values::time::Timestamp;
 use futures_util::future::try_join_all;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Problem};
@@ -57,7 +57,7 @@ impl Diagnosis<'_> {
         server: &ExplainContext,
     ) -> Result<Explanation, WireError> {
         let JobKey { queue: name, id } = key;
-        let described: Queue = read!(self, name, Kind::Describe(Nothing {}) => Queue);
+        let described: Queue = read!(self, name, Kind::Describe(Default::default()) => Queue);
         if !described.exists {
             return Err(WireError::not_found(format!("there is no job queue {name}")));
         }
@@ -100,7 +100,7 @@ impl Diagnosis<'_> {
         jobs: &[(String, bool)],
         server: &ExplainContext,
     ) -> Result<Vec<String>, WireError> {
-        let described: Queue = read!(self, queue, Kind::Describe(Nothing {}) => Queue);
+        let described: Queue = read!(self, queue, Kind::Describe(Default::default()) => Queue);
         let signs = Suspicion { workers: true, limits: true, ..Suspicion::default() };
         let facts = self.job_queue(described, signs, Effort::FULL, server).await?;
         let is_stuck =

@@ -20,7 +20,7 @@ pub(in crate::jobs) fn event_id(text: &str) -> Result<EventId, Refusal> {
     })
 }
 
-fn text_of(id: EventId) -> String {
+pub(in crate::jobs) fn text_of(id: EventId) -> String {
     format!("{}-{}", id.time, id.number)
 }
 
@@ -48,7 +48,9 @@ impl Transaction<'_> {
         };
         let (events, mut last) = self.events_after(queue, after)?;
         let removed = end.number.saturating_sub(self[queue].events);
-        let missed = list.listener.as_ref().and(removed.checked_sub(after.number));
+        // A time alone does not say which events its caller has got.
+        let is_position = list.listener.is_some() && list.after().contains('-');
+        let missed = removed.checked_sub(after.number).filter(|_| is_position);
         // The listener hears of the gap only once.
         if self[queue].events == 0 && list.listener.is_some() {
             last = end;

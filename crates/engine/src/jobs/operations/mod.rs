@@ -32,7 +32,7 @@ use proto::steadfast::jobs::v1::{
     Changed, Counted, Ids, JobId, ListEvents, Note, Nothing, outcome,
 };
 
-pub(super) use self::events::event_id;
+pub(super) use self::events::{event_id, text_of};
 pub(super) use self::steps::REMOVAL;
 use super::refusal::Refusal;
 use super::transaction::{Decided, Transaction};

@@ -41,12 +41,11 @@ impl Transaction<'_> {
         settings.rate_limit = set.rate_limit.or(settings.rate_limit);
         settings.group_limits = set.group_limits.or(settings.group_limits);
         settings.events_max = set.events_max.or(settings.events_max);
-        settings.events_age_ms = set.events_age_ms.or(settings.events_age_ms);
+        settings.events_age_ms =
+            set.events_age_ms.or(settings.events_age_ms).or(configure.default_events_age_ms);
         settings.timeout_ms = set.timeout_ms.or(settings.timeout_ms).filter(|ms| *ms > 0);
         settings.labels.extend(set.labels);
-        if set.events_age_ms.is_some() {
-            self.schedule_trim(queue)?;
-        }
+        self.schedule_trim(queue)?;
         match self[queue].settings.encoded_len() {
             size if size > SETTINGS_BYTES => Err(Refusal::TooLarge {
                 what: "the queue's labels".to_owned(),

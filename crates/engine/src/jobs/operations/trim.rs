@@ -11,8 +11,9 @@ const AGE_DEFAULT_MS: u64 = 7 * 24 * 3_600_000;
 const BYTES_MAX: u64 = if cfg!(test) { 32 << 10 } else { 32 << 20 };
 /// Beyond this size, events go although a listener has not read them.
 const UNREAD_BYTES_MAX: u64 = 8 * BYTES_MAX;
-/// After a restart or a failover, no listener is known. They have this long to ask again, before events go for their age.
+/// After a restart or a failover, no listener is known. They have this long to ask again, before earlier events go.
 const RECONNECT_MS: i64 = 15_000;
+const LOST_AFTER_MS: i64 = 60_000;
 
 impl QueueHead {
     fn events_max(&self) -> u64 {
@@ -45,15 +46,15 @@ impl Transaction<'_> {
 
     /// Applies the limits of the queue. `slowest` is the last event that all its listeners have read.
     pub(in crate::jobs) fn trim_to_limits(&mut self, slowest: Option<EventId>) -> Decided<Changed> {
-        let now = self.time.now;
-        let knows_listeners = now >= self.time.downtime.back().millis() + RECONNECT_MS;
+        let (now, back) = (self.time.now, self.time.downtime.back().millis());
         self.trim_while(|head, last| {
-            if slowest.is_some_and(|read| read.order() < last.order()) {
+            let may_be_unread = last.time <= back && now < back + RECONNECT_MS;
+            if may_be_unread || slowest.is_some_and(|read| read.order() < last.order()) {
                 return head.event_bytes > UNREAD_BYTES_MAX;
             }
             head.last_event.number.saturating_sub(last.number) >= head.events_max()
                 || head.event_bytes > BYTES_MAX
-                || knows_listeners && later(last.time, head.events_age_ms()) <= now
+                || later(last.time, head.events_age_ms()) <= now
         })
     }
 
@@ -85,8 +86,14 @@ impl Transaction<'_> {
     pub(in crate::jobs) fn schedule_trim(&mut self, queue: Queue) -> Decided<()> {
         let head = &self[queue];
         let at = later(self.time.now, (head.events_age_ms() / 4).max(1000));
-        if head.events == 0 || head.trim_at.is_some_and(|scheduled| scheduled <= at) {
+        // A node of an earlier release removes the expiry, and leaves its time in the head.
+        let is_lost =
+            head.trim_at.is_some_and(|scheduled| scheduled + LOST_AFTER_MS < self.time.now);
+        if head.events == 0 || !is_lost && head.trim_at.is_some_and(|scheduled| scheduled <= at) {
             return Ok(());
+        }
+        if is_lost {
+            self.request_trim(queue);
         }
         self.cancel_trim(queue);
         self[queue].trim_at = Some(at);

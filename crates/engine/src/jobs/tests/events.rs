@@ -1,8 +1,9 @@
 //! Which events a queue keeps. In these tests, the limit of their size is 32 KiB, and 256 KiB for unread ones.
 
+use proto::steadfast::jobs::v1::Batch;
 use serde_json::{Value, json};
 
-use super::world::World;
+use super::world::{World, operation};
 use crate::jobs::keys::Keys;
 use crate::machine::ExecutionState as _;
 use crate::owned_rows::rules::Rules as _;
@@ -134,5 +135,51 @@ fn after_a_restart_a_listener_has_time_to_come_back() {
     world.time = world.time.after(std::time::Duration::from_secs(3600));
     world.set.outage_ended(Downtime::restart(world.time));
     pass_in_steps(&mut world, 10, SECOND);
-    assert_eq!(catch_up(&mut world, &mut after), (3, 0));
+    publish(&mut world, 20, 4000);
+    assert_eq!(catch_up(&mut world, &mut after), (23, 0));
+}
+
+#[test]
+fn a_call_that_waits_does_not_bring_back_a_listener_that_has_left() {
+    let mut world = World::new();
+    let after = listen(&mut world);
+    world
+        .begin(&format!("q events {}", json!({"listener": "l", "after": after, "waitMs": 60_000})));
+    world.call(r#"q attend {"client": {"id": "l"}, "leaves": true}"#);
+    publish(&mut world, 30, 4000);
+    assert!(kept(&world) <= 9, "{}", kept(&world));
+}
+
+#[test]
+fn a_listener_hears_of_the_events_that_went_with_their_queue() {
+    let mut world = World::new();
+    let mut after = listen(&mut world);
+    publish(&mut world, 3, 1);
+    catch_up(&mut world, &mut after);
+    publish(&mut world, 5, 1);
+    world.call("q obliterate");
+    world.pass(1);
+    publish(&mut world, 2, 1);
+    assert_eq!(catch_up(&mut world, &mut after), (2, 5));
+    world.call("q obliterate");
+    assert_eq!(catch_up(&mut world, &mut after), (0, 0));
+}
+
+#[test]
+fn a_client_that_names_no_listener_is_known_by_its_session() {
+    let mut world = World::new();
+    let operations = vec![operation(r#"q events {"after": "0", "waitMs": 1000}"#)];
+    world.submit(Batch { operations, session: "s".into(), ..Batch::default() });
+    world.settle();
+    publish(&mut world, 30, 4000);
+    assert_eq!(kept(&world), 30);
+}
+
+#[test]
+fn a_default_age_does_not_replace_a_chosen_one() {
+    let mut world = World::new();
+    for age in [5, 6] {
+        world.call(&format!("q configure {}", json!({"defaultEventsAgeMs": age})));
+        assert_eq!(world.call("q describe")["settings"]["eventsAgeMs"], 5);
+    }
 }
