@@ -1,14 +1,21 @@
 'use strict';
 // Finds the jobs that a run leaves in Redis because it was not asked for their queues: those with other names, prefixes or databases.
-const { COPIED } = require('./scripts');
 const { Source } = require('./source');
 
 /** Whether a job of it has neither ended nor been copied. @param {import('./redis-queue').RedisQueue} queue */
 async function hasWork(queue) {
+  // The marks of the jobs outlast an undo, and are set before the server has the call in the outbox.
+  const areMarksTrue = queue.record.concurrency !== undefined && (await queue.redis.exists(queue.outbox)) === 0;
   for await (const page of queue.pages((await queue.list(false)).ids)) {
-    if (page.some((job) => job.fields[COPIED] === undefined && !job.isListed)) return true;
+    if (page.some((job) => !job.isListed && !(areMarksTrue && job.copiedAs !== undefined))) return true;
   }
   return queue.has('groups');
+}
+
+/** Another program has keys that look like those of a queue, but have other types. @param {Error} error */
+function unlessForeign(error) {
+  if (!error.message.includes('WRONGTYPE')) throw error;
+  return false;
 }
 
 /**
@@ -17,7 +24,7 @@ async function hasWork(queue) {
  */
 async function withWork(source, names) {
   const found = [];
-  for (const name of names) if (await hasWork(await source.queue(name))) found.push(name);
+  for (const name of names) if (await source.queue(name).then(hasWork).catch(unlessForeign)) found.push(name);
   return found;
 }
 

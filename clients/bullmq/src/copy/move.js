@@ -54,9 +54,10 @@ async function move(options, names) {
     const moves = queues.map((queue) => new QueueMove(queue, context));
     for (const move of moves) await move.check(options.again ?? false);
     report(`${isDry ? 'Checking' : 'Pausing and copying'} ${queues.map(({ name }) => name).join(', ')} for ${context.target.address}`);
+    // A server that is too old refuses this, so it comes before the pause.
+    if (!isDry) for (const move of moves) await move.reserveIds();
     if (!isDry) options.onPause?.();
     if (!isDry) for (const queue of queues) await queue.pause();
-    if (!isDry) for (const move of moves) await move.reserveIds();
     for (const move of moves) await move.copySettings();
     if (!isDry) for (const move of moves) await move.outbox.recover();
     if (!isDry) await awaitWorkers(queues, options.waitMs ?? Infinity, report);

@@ -7,6 +7,7 @@ const { RedisQueue } = require('./redis-queue');
 const SCANNED = '*:[dim][de]*';
 /** Only a queue has a key `id` or `meta`, and one of these beside it. */
 const PARTS = ['wait', 'paused', 'active', 'delayed', 'prioritized', 'completed', 'failed', 'repeat', 'events', 'stalled-check', 'meta-paused'];
+const DATABASES_MAX = 1024;
 
 class Source {
   #run = randomUUID();
@@ -106,8 +107,19 @@ class Source {
 
   /** The numbers of those that have keys. */
   async otherDatabases() {
-    const numbers = [...(await this.#info('keyspace')).matchAll(/^db(\d+):/gm)].map(([, number]) => Number(number));
+    const listed = [...(await this.#info('keyspace')).matchAll(/^db(\d+):/gm)].map(([, number]) => Number(number));
+    const numbers = listed.length > 0 ? listed : await this.#tryDatabases();
     return numbers.filter((number) => number !== Number(this.redis.options.db ?? 0));
+  }
+
+  /** Without `INFO`, it selects one after the other, until Redis has no more or forbids that. */
+  async #tryDatabases() {
+    const [own, numbers] = [Number(this.redis.options.db ?? 0), []];
+    for (let number = 0; number < DATABASES_MAX && (await this.redis.select(number).catch(() => false)); number++) {
+      if (await this.redis.randomkey().catch(() => true)) numbers.push(number);
+    }
+    await this.redis.select(own).catch(() => undefined);
+    return numbers;
   }
 
   /** @param {string} what */
@@ -119,7 +131,7 @@ class Source {
   }
 
   /**
-   * Some providers and access rules forbid this command. Then the run only knows its own database.
+   * Some providers and access rules forbid this command.
    * @param {string} section
    */
   #info(section) {

@@ -160,3 +160,14 @@ test('it ends with 0 only if no queue of that Redis has a job left, or with --pa
   assert.deepEqual(left(await command('--prefix', 'shop', '--prefix', 'bull')), [1, all.slice(2)]);
   assert.deepEqual(left(await command('--redis', `${connection.path}?db=3`)), [0, []]);
 });
+
+test('jobs that an undo has given back count as left, also without INFO and beside the keys of other programs', async (t) => {
+  const { name, redis, connection, v6, command } = await both(t);
+  await Promise.all([v6.queue(), v6.queue(`${name}-2`), v6.queue(`${name}-3`, { connection: { ...connection, db: 3 } })].map((it) => it.add('job', {})));
+  await redis.multi().set('shop:orders:id', 5).sadd('shop:orders:active', 1).exec();
+  assert.equal((await command(`${name}-2`, '--partial')).code, 0);
+  assert.equal((await command(`${name}-2`, '--undo', '--force')).code, 0);
+  await redis.call('acl', 'setuser', 'default', '-info');
+  const { code, said } = await command(name);
+  assert.deepEqual([code, [...said.matchAll(/^(.*) is not copied/gm)].map(([, what]) => what)], [1, [`bull:${name}-2`, `bull:${name}-3 in database 3`]]);
+});
