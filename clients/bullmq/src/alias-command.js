@@ -11,6 +11,7 @@ const { filesOf, originalOf } = require('./alias-packages');
 
 /** @typedef {import('./alias-packages').Library} Library */
 /** @typedef {Record<string, string>} Dependencies */
+/** @typedef {Record<string, any>} Manifest */
 
 const USAGE = `Puts the app in this folder on Steadfast, however it is started: by a bundler, Next.js, Jest, Vitest, Bun or PM2.
 
@@ -19,7 +20,7 @@ Usage: steadfast-bullmq-alias
 For bullmq and bull in package.json, it writes a small package that takes the library's name. The library itself stays, as
 bullmq-original or bull-original. Afterwards, install the dependencies, and commit the new files.
 
-To go back to Redis, restore package.json and the lock file, delete node_modules, and install.`;
+To remove the alias, restore package.json and the lock file, delete node_modules, and install. That moves no job back.`;
 
 /** The major versions that can use Steadfast. @type {Record<Library, number[]>} */
 const MAJORS = { bullmq: [5, 6], bull: [4] };
@@ -30,20 +31,24 @@ const MANIFEST = 'package.json';
 function openManifest() {
   if (!fs.existsSync(MANIFEST)) throw new Error(`${process.cwd()} has no ${MANIFEST}. Run the command in the app's folder.`);
   const text = fs.readFileSync(MANIFEST, 'utf8');
-  /** @type {Record<string, Dependencies | undefined>} */
+  /** @type {Manifest} */
   const manifest = JSON.parse(text.replace(/^\uFEFF/, ''));
   const [indent, newline] = [/^[ \t]+/m.exec(text)?.[0] ?? '  ', text.includes('\r\n') ? '\r\n' : '\n'];
   return { manifest, save: () => fs.writeFileSync(MANIFEST, `${JSON.stringify(manifest, null, indent)}\n`.replaceAll('\n', newline)) };
 }
 
-/** @param {Library} library */
-const fileOf = (library) => `steadfast-alias-${library}.tgz`;
+/**
+ * Lock files have the hash of an archive, so one with another content needs another name.
+ * @param {Library} library
+ * @param {string} version
+ */
+const fileOf = (library, version) => `steadfast-alias-${library}-${version}.tgz`;
 
 /**
  * @param {Library} library
  * @param {Dependencies} dependencies
  */
-const isAliased = (library, dependencies) => dependencies[library] === `file:${fileOf(library)}` && originalOf(library) in dependencies;
+const isAliased = (library, dependencies) => dependencies[library].startsWith(`file:steadfast-alias-${library}-`) && originalOf(library) in dependencies;
 
 /**
  * @param {Library} library
@@ -68,39 +73,58 @@ function installedVersion(library, dependencies) {
  * @param {string} version
  */
 function pack(library, version) {
+  if (fs.existsSync(fileOf(library, version))) return;
   const folder = fs.mkdtempSync(join(tmpdir(), 'steadfast-alias-'));
   try {
     for (const [name, text] of Object.entries(filesOf(library, version))) fs.writeFileSync(join(folder, name), text);
     execSync('npm pack', { cwd: folder, stdio: 'pipe' });
     const archive = fs.readdirSync(folder).find((name) => name.endsWith('.tgz')) ?? '';
-    fs.copyFileSync(join(folder, archive), fileOf(library));
+    fs.copyFileSync(join(folder, archive), fileOf(library, version));
   } finally {
     fs.rmSync(folder, { recursive: true });
   }
 }
 
-/** Each library that the manifest lists, with its section. @param {Record<string, Dependencies | undefined>} manifest */
+/** Each library with each section that lists it. @param {Manifest} manifest */
 function listedIn(manifest) {
   const libraries = /** @type {Library[]} */ (Object.keys(MAJORS));
-  return libraries.flatMap((library) => {
-    const dependencies = SECTIONS.map((section) => manifest[section]).find((it) => it?.[library] !== undefined);
-    return dependencies ? [{ library, dependencies }] : [];
-  });
+  const sections = SECTIONS.map((section) => manifest[section] ?? {});
+  return libraries.flatMap((library) => sections.filter((it) => library in it).map((dependencies) => ({ library, dependencies })));
+}
+
+/**
+ * @param {Manifest} manifest
+ * @param {{ library: Library, dependencies: Dependencies }} listed
+ */
+function check(manifest, { library, dependencies }) {
+  if (!('steadfast-bullmq' in { ...manifest.dependencies, ...dependencies })) throw new Error(`the dependencies in ${MANIFEST} must include steadfast-bullmq, because the app will load it.`);
+  const overrides = { ...manifest.overrides, ...manifest.resolutions, ...manifest.pnpm?.overrides };
+  if (library in overrides) throw new Error(`${MANIFEST} overrides ${library}, which would undo the alias. Remove that entry, or use the flag.`);
+}
+
+/**
+ * A version from the registry is pinned. A fork in a file or a repository stays as it is written.
+ * @param {{ library: Library, dependencies: Dependencies, version: string }} listed
+ */
+function redirect({ library, dependencies, version }) {
+  const [written, file] = [dependencies[library], fileOf(library, version)];
+  const isFork = /[:/]/.test(written) && !/^(npm|catalog):/.test(written);
+  pack(library, version);
+  if (!isAliased(library, dependencies)) dependencies[originalOf(library)] = isFork ? written : `npm:${library}@${version}`;
+  else if (written !== `file:${file}`) fs.rmSync(written.slice('file:'.length), { force: true });
+  dependencies[library] = `file:${file}`;
+  console.log(`${library} ${version} will use Steadfast. Commit ${file}.`);
 }
 
 function alias() {
   const { manifest, save } = openManifest();
   const listed = listedIn(manifest).map((it) => ({ ...it, version: installedVersion(it.library, it.dependencies) }));
   if (listed.length === 0) throw new Error(`${MANIFEST} lists neither bullmq nor bull. If only a dependency uses one, start the app with the flag --import steadfast-bullmq/register.`);
-  const isInstalled = (/** @type {Dependencies} */ dependencies) => 'steadfast-bullmq' in { ...manifest.dependencies, ...dependencies };
-  if (!listed.every((it) => isInstalled(it.dependencies))) throw new Error(`the dependencies in ${MANIFEST} must include steadfast-bullmq, because the app will load it.`);
-  for (const { library, dependencies, version } of listed) {
-    pack(library, version);
-    if (!isAliased(library, dependencies)) dependencies[originalOf(library)] = `npm:${library}@${version}`;
-    dependencies[library] = `file:${fileOf(library)}`;
-    console.log(`${library} ${version} will use Steadfast. Commit ${fileOf(library)}.`);
-  }
+  listed.forEach((it) => check(manifest, it));
+  listed.forEach(redirect);
   save();
+  const isHoisted = listed.some(({ library }) => !fs.existsSync(join('node_modules', library))) && fs.existsSync(join('..', '..', 'node_modules'));
+  if (manifest.workspaces || isHoisted) console.log('Other packages of this workspace that share the library move to Steadfast too.');
 }
 
 function main() {

@@ -62,6 +62,7 @@ class Link {
    * @param {Listener} listener
    */
   constructor(url, credentials, listener) {
+    if (WebSocket.OPEN === undefined) throw new Error("steadfast-bullmq has got the browser's version of the package ws. In Jest, use `@jest-environment node`, or map ^ws$ to require.resolve('ws').");
     this.#url = url;
     this.#credentials = credentials;
     this.#listener = listener;

@@ -20,12 +20,12 @@ const ownFlags = () => process.execArgv.map((flag) => flag.replace(/^(--inspect[
  * @param {() => Inheritance} inheritance
  */
 function handDown(options, inheritance) {
-  // A bundler has left no such file.
-  if (!existsSync(REGISTER)) return;
+  // A bundler has left no such file. Then the alias, or the processor itself, loads this package.
+  const preload = existsSync(REGISTER) ? ['--require', REGISTER] : [];
   const packed = () => serialize(inheritance()).toString('base64');
   const field = options.useWorkerThreads ? 'workerThreadsOptions' : 'workerForkOptions';
   const own = options[field] ?? {};
-  const execArgv = () => ['--require', REGISTER, ...(own.execArgv ?? ownFlags())];
+  const execArgv = () => [...preload, ...(own.execArgv ?? ownFlags())];
   const ofThread = {
     ...own,
     get execArgv() {

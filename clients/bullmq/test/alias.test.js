@@ -26,11 +26,23 @@ function appWith(t, manifest, installed) {
 test('the command keeps the version and the layout of the manifest, and can run again', (t) => {
   const saved = (dependencies) => `${JSON.stringify({ dependencies }, null, '\t')}\n`.replaceAll('\n', '\r\n');
   const app = appWith(t, `\uFEFF${saved({ bull: '^4.0.0', 'steadfast-bullmq': '*' })}`, { bull: 'bull', 'bull-original': 'bull' });
-  const archive = join(app.folder, 'steadfast-alias-bull.tgz');
-  const aliased = saved({ bull: 'file:steadfast-alias-bull.tgz', 'steadfast-bullmq': '*', 'bull-original': 'npm:bull@4.16.5' });
+  const archive = join(app.folder, 'steadfast-alias-bull-4.16.5.tgz');
+  const aliased = saved({ bull: 'file:steadfast-alias-bull-4.16.5.tgz', 'steadfast-bullmq': '*', 'bull-original': 'npm:bull@4.16.5' });
   assert.deepEqual([app.command().status, app.manifest()], [0, aliased]);
   const first = fs.readFileSync(archive);
   assert.deepEqual([app.command().status, app.manifest(), fs.readFileSync(archive)], [0, aliased, first]);
+});
+
+test('each section gets the alias, a fork stays, and an upgrade gets a new archive', (t) => {
+  const upgraded = { bullmq: 'file:steadfast-alias-bullmq-5.1.12.tgz', 'bullmq-original': 'npm:bullmq@5.81.6' };
+  const manifest = { dependencies: { bull: 'file:fork.tgz', 'steadfast-bullmq': '*', ...upgraded }, devDependencies: { bull: '^4' } };
+  const app = appWith(t, JSON.stringify(manifest), { bull: 'bull', 'bullmq-original': 'bullmq5' });
+  fs.writeFileSync(join(app.folder, 'steadfast-alias-bullmq-5.1.12.tgz'), '');
+  assert.equal(app.command().status, 0);
+  const { dependencies, devDependencies } = JSON.parse(app.manifest());
+  const archives = ['steadfast-alias-bull-4.16.5.tgz', 'steadfast-alias-bullmq-5.81.6.tgz'];
+  assert.deepEqual([devDependencies.bull, dependencies.bullmq, dependencies['bull-original']], [...archives.map((it) => `file:${it}`), 'file:fork.tgz']);
+  assert.deepEqual(fs.readdirSync(app.folder).filter((name) => name.endsWith('.tgz')).sort(), archives);
 });
 
 test('the command says what is missing, and changes nothing', (t) => {

@@ -91,7 +91,7 @@ impl Jobs {
         let mut session = Session::new(&self.caller, "check");
         let (mut queues, mut jobs) = (Vec::new(), BTreeMap::new());
         for queue in QUEUES {
-            match session.must(queue, Kind::Describe(Nothing {})).await? {
+            match session.must(queue, Kind::Describe(Default::default())).await? {
                 outcome::Kind::Queue(described) => queues.push(described),
                 other => return session.unexpected(&other),
             }
