@@ -72,8 +72,10 @@ class Application {
     this.#logFile.write(lines);
   }
 
+  /** Since the copy. On Redis, an application has errors of its own, such as a write during its stop. */
   linesWith(pattern) {
-    return [...new Set(this.log.split('\n').filter((line) => pattern.test(line)))];
+    const sinceCopy = this.log.slice(this.log.indexOf('\nnpx: Copied '));
+    return [...new Set(sinceCopy.split('\n').filter((line) => pattern.test(line)))];
   }
 
   /** Runs a command in its folder, and fails unless that exits with 0. Returns the output. */

@@ -59,7 +59,7 @@ asyncio.run(main())
 
 
 async def test_the_copy_takes_over_what_python_has_added_to_redis(folder, scene):
-    copy = ["node", HERE.parents[1] / "bullmq/src/copy-command.js", "--redis", folder / "socket", "--url", scene.url, "moved"]
+    copy = ["node", HERE.parents[1] / "bullmq/src/copy-command.js", "--redis", folder / "socket", "--url", scene.url, "--partial", "moved"]
     for command in ([sys.executable, "-c", ON_REDIS], copy):
         await asyncio.to_thread(subprocess.run, command, cwd=folder, check=True)
     scene.name = "moved"

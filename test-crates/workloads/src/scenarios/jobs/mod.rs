@@ -16,7 +16,7 @@ use futures_util::future::{join, join_all};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
     AddFlow, AddMany, Backoff, Configure, Deduplication, FlowId, Get, JobId, JobState, Limits,
-    NewJob, Nothing, Parent, Settings, StageFlow, outcome,
+    NewJob, Parent, Settings, StageFlow, outcome,
 };
 
 use self::ledger::{Added, CONCURRENCY, GROUPED, LIMITED, Ledger, PLAIN, Plan, QUEUES};
