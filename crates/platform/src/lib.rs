@@ -20,10 +20,10 @@ mod windows;
 pub use dunce::canonicalize;
 
 #[cfg(unix)]
-pub use self::unix::{files, limits, permissions, processes, programs, signals, terminal};
+pub use self::unix::{files, init, limits, permissions, processes, programs, signals, terminal};
 pub use self::volatile::Volatile;
 #[cfg(windows)]
-pub use self::windows::{files, limits, permissions, processes, programs, signals, terminal};
+pub use self::windows::{files, init, limits, permissions, processes, programs, signals, terminal};
 
 /// The device and number of a file. They are different for any two files that exist at the same time.
 pub type FileId = (u64, u64);

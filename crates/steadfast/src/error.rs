@@ -65,6 +65,8 @@ pub(crate) enum ProcessError {
     Crontab(#[from] crontab::Error),
     #[error("--cron: {0}")]
     EmbeddedCrontab(crontab::Error),
+    #[error("as PID 1, a crontab runs in a child process, which cannot be started: {0}")]
+    Init(io::Error),
     #[error("the crontab cannot start: {0}")]
     CrontabRuntime(io::Error),
     #[error("{task} has ended unexpectedly; start the server again")]

@@ -92,17 +92,24 @@ pub(crate) fn hangup() -> std::io::Result<impl Future<Output = Option<()>>> {
 pub(crate) struct StopSignals {
     interrupt: Signal,
     terminate: Signal,
+    /// The images of php-fpm and nginx stop their containers with it.
+    quit: Signal,
 }
 
 impl StopSignals {
     pub(crate) fn watch() -> std::io::Result<Self> {
-        Ok(Self { interrupt: Signal::interrupt()?, terminate: Signal::terminate()? })
+        Ok(Self {
+            interrupt: Signal::interrupt()?,
+            terminate: Signal::terminate()?,
+            quit: Signal::quit()?,
+        })
     }
 
     pub(crate) async fn next(&mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}
+            _ = self.quit.recv() => {}
         }
     }
 }

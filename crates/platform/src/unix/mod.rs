@@ -1,6 +1,7 @@
 //! Linux and macOS.
 
 pub mod files;
+pub mod init;
 pub mod limits;
 pub mod permissions;
 pub mod processes;

@@ -23,6 +23,10 @@ impl Signal {
         signal(SignalKind::hangup()).map(Self)
     }
 
+    pub fn quit() -> io::Result<Self> {
+        signal(SignalKind::quit()).map(Self)
+    }
+
     pub fn user_defined2() -> io::Result<Self> {
         signal(SignalKind::user_defined2()).map(Self)
     }

@@ -1,6 +1,7 @@
 //! Windows 10 and newer.
 
 pub mod files;
+pub mod init;
 pub mod limits;
 pub mod permissions;
 pub mod processes;

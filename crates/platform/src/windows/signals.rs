@@ -26,6 +26,10 @@ impl Signal {
         Ok(Self(Source::Never))
     }
 
+    pub fn quit() -> io::Result<Self> {
+        Ok(Self(Source::Never))
+    }
+
     pub fn user_defined2() -> io::Result<Self> {
         Ok(Self(Source::Never))
     }

@@ -67,6 +67,9 @@ const NEEDS_ATTENTION: u8 = 2;
 
 /// Does what the command line says, and returns the exit code of the process.
 pub fn main() -> ExitCode {
+    if let Some(code) = platform::init::run_if_init() {
+        return code;
+    }
     platform::terminal::enable_colours();
     let arguments: Vec<_> = std::env::args_os().collect();
     let refuse = |message: &str| refuse(message, &arguments);

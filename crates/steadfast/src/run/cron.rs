@@ -23,6 +23,7 @@ pub(super) fn alone(
     server: crontab::Server,
     log: &Output,
 ) -> Result<(), ProcessError> {
+    platform::init::leave_pid_1().map_err(ProcessError::Init)?;
     let (service, control) = Service::open(source)?;
     let stopper = control.clone();
     let prepare = async move { stopper.stop().await };
@@ -70,6 +71,7 @@ pub(super) struct Embedded {
 impl Embedded {
     /// No command runs before the first [`Self::attach`].
     pub(super) fn start(source: Source) -> Result<Self, ProcessError> {
+        platform::init::leave_pid_1().map_err(ProcessError::Init)?;
         let (service, control) = Service::open(source).map_err(ProcessError::EmbeddedCrontab)?;
         let embedded = Self { control, node: watch::Sender::new(None) };
         let server = crontab::Server::new(Arc::new(embedded.clone()), "default");
