@@ -56,10 +56,11 @@ def test_a_failure_outlasts_a_kill_and_a_deploy_until_a_run_succeeds(app, tmp_pa
         assert all("startTime" in run and "endTime" in run for run in mended["runs"])
         deploy(second, f"{app}/works", event="backup")
         assert (work.describe().status, work.list()) == (404, [])
-        assert outcomes(deploy(second, f"{app}/works", cron=RARELY).becomes("OK")) == []
+        assert [it["state"] for it in work.list(includesRemoved="true")] == ["RECURRING_STATE_REMOVED"]
+        assert outcomes(deploy(second, f"{app}/works", cron=RARELY).becomes("OK")) == ["SUCCEEDED", "FAILED"]
 
 
-def test_the_pause_of_a_function_ends_its_problem_and_its_runs_go_with_its_app(app):
+def test_the_pause_of_a_function_ends_its_problem_and_its_runs_outlast_its_app(app):
     with Server("--headless", "--in-memory") as server:
         work = deploy(server, f"{app}/fails", cron=RARELY)
         assert work.change("RUN").status == 200
@@ -69,4 +70,4 @@ def test_the_pause_of_a_function_ends_its_problem_and_its_runs_go_with_its_app(a
         assert work.change("RESUME").status == 200
         assert outcomes(work.becomes("OK")) == ["FAILED"]
         assert own("DeleteApp", name="shop", **work.place).status == 200
-        assert outcomes(deploy(server, f"{app}/works", cron=RARELY).becomes("OK")) == []
+        assert outcomes(deploy(server, f"{app}/works", cron=RARELY).becomes("OK")) == ["FAILED"]

@@ -17,6 +17,7 @@ use proto::steadfast::api::v1::JobsResponse;
 use rpc::error::{CallError, WireError};
 use tokio::time::sleep;
 
+use super::recurring::removed;
 use super::rule::{ATTEND_AS_WORKER, Access, USE_FAKE_CLOCK};
 use super::{About, Call, Frontend, Metadata};
 
@@ -91,7 +92,7 @@ async fn until_stop(frontend: &Frontend, answer: impl Future<Output = Answer>) -
 }
 
 async fn carry_out(
-    frontend: &Frontend,
+    frontend: &Arc<Frontend>,
     namespace: &Arc<Namespace>,
     metadata: &Metadata,
     batch: Option<Batch>,
@@ -145,6 +146,7 @@ async fn carry_out(
         batch.payload_max = frontend.limits.blob_size_error as u64;
         let mut refusals = refusals.iter();
         batch.operations.retain(|_| refusals.next().is_some_and(Option::is_none));
+        removed::keep_schedulers(frontend, namespace, &batch).await?;
         shards.submit_jobs(namespace, &set, batch).await?
     };
     let mut outcomes = outcomes.into_iter();

@@ -14,6 +14,7 @@ use proto::steadfast::api::v1 as own;
 use proto::temporal::api::command::v1::Command;
 use proto::temporal::api::command::v1::command::Attributes;
 use proto::temporal::api::schedule::v1::Schedule;
+use proto::temporal::api::schedule::v1::schedule_action::Action;
 use rpc::error::WireError;
 use store::StoreFuture;
 
@@ -110,6 +111,21 @@ fn of_command(command: &Command) -> Option<Capability> {
 }
 
 fn of_schedule(schedule: &Schedule) -> Option<Capability> {
+    of_job_options(schedule).or_else(|| of_spec(schedule))
+}
+
+/// An older owner of the queue would refuse each job.
+fn of_job_options(schedule: &Schedule) -> Option<Capability> {
+    let Action::StartWorkflow(start) = schedule.action.as_ref()?.action.as_ref()?;
+    proto::job_queue(&start.task_queue.as_ref()?.name)?;
+    let options = &start.input.as_ref()?.payloads.get(1)?.data;
+    let options: serde_json::Value = serde_json::from_slice(options).ok()?;
+    options
+        .get("startWithinMs")
+        .map(|_| (level::FAILED_WORK, "a limit on the wait of a scheduled job"))
+}
+
+fn of_spec(schedule: &Schedule) -> Option<Capability> {
     let mut spec = schedule.spec.clone()?;
     // The handler refuses a spec that is not valid.
     schedule::spec::canonicalize(&mut spec).ok()?;

@@ -61,6 +61,7 @@ mod batch;
 mod bulk;
 mod cluster;
 mod cold_store;
+pub mod crontab;
 mod deployment;
 mod explain;
 mod find;
@@ -158,6 +159,7 @@ pub struct Frontend {
     batch_starts: Arc<FairSemaphore<Uuid>>,
     latest_problems: LatestProblems,
     census: Census,
+    begun_runs: recurring::late::BegunRuns,
     /// The clock, if tests may lock and unlock it.
     pub time_skipping: Option<Arc<TimeSkipping>>,
     /// `None` if the audit log is off.
@@ -218,12 +220,15 @@ pub struct FrontendParts {
 }
 
 /// What `status` and `why` share with the alerts.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone)]
 pub struct Alerting {
     /// A queue has a backlog when its oldest task or job has waited this long.
     pub backlog_age: Duration,
+    pub has_receiver: bool,
     /// It is a server for production, and nobody would get its alerts.
     pub lacks_receiver: bool,
+    /// `None` without an SMTP server.
+    pub mailer: Option<Arc<dyn crontab::OutputMailer>>,
 }
 
 impl Alerting {
@@ -234,7 +239,12 @@ impl Alerting {
 
 impl Default for Alerting {
     fn default() -> Self {
-        Self { backlog_age: Duration::from_secs(5 * 60), lacks_receiver: false }
+        Self {
+            backlog_age: Duration::from_secs(5 * 60),
+            has_receiver: false,
+            lacks_receiver: false,
+            mailer: None,
+        }
     }
 }
 
@@ -247,6 +257,11 @@ impl Frontend {
         // If the client waits for less than that, the poll does not wait.
         let client = metadata.deadline.map(|at| at.checked_sub(MARGIN).unwrap_or(at));
         client.map_or(until, |client| client.min(until))
+    }
+
+    /// The alerts search a namespace again only after a write in it, and a change of the registry is none.
+    fn wake_alerts(&self, namespace: Uuid) {
+        self.node.shards.counters().wrote(&[namespace]);
     }
 
     /// Whether the server accepts work.
@@ -295,6 +310,7 @@ impl Frontend {
             batch_starts: FairSemaphore::new(1, usize::MAX),
             latest_problems: LatestProblems::default(),
             census: Census::default(),
+            begun_runs: Default::default(),
             table: table::Table::new(),
             scraping: Arc::new(Semaphore::new(1)),
             reflection: reflection::Reflection::default(),

@@ -38,6 +38,8 @@ impl Node {
     async fn empty(&self, namespace: &Arc<Namespace>) -> Result<(), CallError> {
         self.task_queue_configs.remove_namespace(namespace.id).await?;
         self.expected_errors.remove_namespace(namespace.id).await?;
+        self.crontabs.remove_namespace(namespace.id).await?;
+        self.removed_work.remove_namespace(namespace.id).await?;
         self.saved_views.remove_namespace(namespace.id).await?;
         self.functions.apps.remove_namespace(namespace.id).await?;
         self.quotas.remove_namespace(namespace.id).await?;

@@ -87,8 +87,10 @@ use crate::outbound::nexus::{
 };
 use crate::quotas::Quotas;
 use crate::registry::Registries;
+use crate::registry::crontabs::Crontabs;
 use crate::registry::expected_errors::ExpectedErrors;
 use crate::registry::namespaces::NamespaceById;
+use crate::registry::removed_work::RemovedWork;
 use crate::registry::saved_views::SavedViews;
 use crate::registry::task_queues::TaskQueueConfigs;
 use crate::shard::{ShardOptions, Shards, Streams};
@@ -174,6 +176,8 @@ pub struct Node {
     pub deployments: Arc<Deployments>,
     pub saved_views: SavedViews,
     pub expected_errors: ExpectedErrors,
+    pub crontabs: Crontabs,
+    pub removed_work: RemovedWork,
     pub functions: Arc<Functions>,
     pub quotas: Quotas,
     pub statistics: Arc<Statistics>,
@@ -240,6 +244,8 @@ impl Node {
             let lost_commits =
                 LostCommits::open(&*store, peers.as_deref(), options.clock.now()).await?;
             let expected_errors = ExpectedErrors::open(registries).await?;
+            let crontabs = Crontabs::open(registries).await?;
+            let removed_work = RemovedWork::open(registries).await?;
             let saved_views = SavedViews::open(registries).await?;
             let (transport, refusal) = (options.app_transport.clone(), options.outbound_refusal);
             let functions = Functions::open(
@@ -327,6 +333,8 @@ impl Node {
                 deployments,
                 saved_views,
                 expected_errors,
+                crontabs,
+                removed_work,
                 functions,
                 quotas,
                 statistics,

@@ -4,7 +4,8 @@ use std::ops::RangeInclusive;
 use std::time::{Duration, SystemTime};
 
 use crate::steadfast::api::v1::{
-    RecurringKey, RecurringKind, RecurringRun, RecurringState, RunOutcome,
+    CrontabFile, CrontabPlace, RecurringKey, RecurringKind, RecurringRun, RecurringState,
+    RunOutcome,
 };
 use crate::steadfast::jobs::v1::Clients;
 use crate::temporal::api::schedule::v1::schedule_action::Action;
@@ -80,6 +81,7 @@ impl RecurringState {
             Self::Failing => "failing",
             Self::Overdue => "overdue",
             Self::Paused => "paused",
+            Self::Removed => "removed",
         }
     }
 
@@ -116,6 +118,27 @@ impl RecurringRun {
 
     pub fn is_job(&self) -> bool {
         !self.id.is_empty() && !self.job_queue.is_empty()
+    }
+}
+
+impl CrontabFile {
+    /// Whether both have the same host, user and path.
+    pub fn is_at(&self, other: &Self) -> bool {
+        (&self.host, &self.user, &self.path) == (&other.host, &other.user, &other.path)
+    }
+
+    /// "app@web1"
+    pub fn account(&self) -> String {
+        format!("{}@{}", self.user, self.host)
+    }
+}
+
+impl CrontabPlace {
+    /// "line 3 of /etc/cron.d/backup on web1"
+    pub fn in_words(&self) -> String {
+        let number = self.line.as_ref().map_or(0, |line| line.number);
+        let (path, host) = self.file.as_ref().map_or(("", ""), |it| (&*it.path, &*it.host));
+        format!("line {number} of {path} on {host}")
     }
 }
 

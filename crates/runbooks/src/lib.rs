@@ -89,7 +89,12 @@ impl Runbook {
             | Reason::TimedOut
             | Reason::HistoryNearLimit
             | Reason::EndlessContinueAsNew => Some(Self::StuckWorkflow),
-            Reason::ScheduleMissedRuns | Reason::ScheduleActionFails => Some(Self::RecurringWork),
+            Reason::ScheduleMissedRuns
+            | Reason::ScheduleActionFails
+            | Reason::CrontabBroken
+            | Reason::CrontabShared
+            | Reason::OutputNotMailed
+            | Reason::RecurringWorkRemoved => Some(Self::RecurringWork),
             Reason::Unspecified
             | Reason::Paused
             | Reason::NotStartedYet

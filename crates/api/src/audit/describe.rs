@@ -184,6 +184,9 @@ describers! { |r, to, frontend|
     api::UpdateTaskQueueConfigRequest => task_queue(&mut to.detail, r);
     own::SaveViewRequest => to.of("SavedView", name!(r.view)).text("query", r.view.as_ref().map_or("", |view| &view.query));
     own::SetExpectedErrorRequest => to.of("ExpectedError", expected_id(r)).text("of", &expected_name(r)).text("error", r.key.as_ref().map_or("", |key| &key.error)).text("note", &r.note);
+    own::ReportCrontabRequest => to.of("Crontab", &r.name).text("host", r.file.as_ref().map_or("", |file| &file.host)).text("path", r.file.as_ref().map_or("", |file| &file.path));
+    own::DeleteCrontabRequest => to.of("Crontab", &r.name);
+    own::MailCrontabOutputRequest => to.of("Crontab", &r.name).text("run", &r.run_id).text("to", &r.recipients.join(", "));
     own::DeleteExpectedErrorRequest => to.of("ExpectedError", &r.id);
     own::DeleteSavedViewRequest => to.of("SavedView", &r.name);
 

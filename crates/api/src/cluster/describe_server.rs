@@ -33,7 +33,8 @@ pub(crate) async fn handle(
         ui_address: frontend.addresses.ui.map_or_else(String::new, |address| address.to_string()),
         ui_url: frontend.addresses.ui_url.clone().unwrap_or_default(),
         grpc_address: frontend.addresses.grpc.to_string(),
-        lacks_alert_receiver: frontend.alerting.lacks_receiver,
+        lacks_alert_receiver: frontend.alerting.lacks_receiver
+            || (!frontend.alerting.has_receiver && node.crontabs.has_any()),
         http_address: frontend.addresses.http.to_string(),
     })
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use engine::Namespace;
+use engine::{Namespace, explain};
 use proto::steadfast::api::v1::{Problem, RecurringKind};
 use telemetry::metrics::RecurringGauges;
 use tonic::Code;
@@ -49,6 +49,9 @@ async fn recurring_gauges(
     namespace: &Arc<Namespace>,
 ) -> Result<RecurringGauges, WireError> {
     let mut gauges = RecurringGauges::default();
+    let (crontabs, now) = (frontend.node.crontabs.list(namespace.id), frontend.node.clock.now());
+    let troubled = crontabs.iter().filter(|it| !explain::crontab::problems(it, now).is_empty());
+    gauges.add_crontabs(troubled.map(|it| it.name.clone()));
     for kind in RecurringKind::ALL {
         match add_gauges_of(kind, frontend, namespace, &mut gauges).await {
             // A damaged row must not freeze all gauges of the namespace.

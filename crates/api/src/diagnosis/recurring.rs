@@ -2,10 +2,12 @@
 
 use std::cmp::Reverse;
 
-use engine::explain::ExplainContext;
 use engine::explain::recurring::Recurring;
+use engine::explain::{self, ExplainContext};
 use engine::jobs::api::{JobKey, Queue};
-use engine::values::recurring::overdue_time;
+use engine::values::crontab::unmailed_until;
+use engine::values::recurring::{late_time, overdue_time};
+use engine::values::removed_work::{NOTICE_FOR, remove_time};
 use engine::values::time::Timestamp;
 use proto::CRONTAB_QUEUE_PREFIX;
 use proto::steadfast::api::v1::{
@@ -21,15 +23,15 @@ use crate::api::DescribeScheduleRequest;
 use crate::own_call::call;
 use crate::recurring::job_schedulers::is_stand_in;
 use crate::recurring::pages::Pages;
+use crate::recurring::removed::still_removed;
+use crate::recurring::time_of;
 
 /// How many schedules and schedulers the explanation of a queue names.
 const OF_QUEUE_MAX: usize = 5;
 
 impl Diagnosis<'_> {
-    /// The present on the clock of its due times. Jobs have the server's time, and all others that of the wall clock.
     fn time_of(self, kind: RecurringKind) -> Timestamp {
-        let clock = &self.frontend.node.clock;
-        if kind == RecurringKind::JobScheduler { clock.now() } else { clock.read().wall() }
+        time_of(self.frontend, kind)
     }
 
     /// A row for each one, however many there are. What is failing comes first, and then the newest problem.
@@ -40,6 +42,8 @@ impl Diagnosis<'_> {
             let added = self.add_problems_of(kind, now, &mut problems).await;
             failure = failure.or(added.err());
         }
+        self.add_crontabs(now, &mut problems);
+        failure = failure.or(Box::pin(self.add_removed(now, &mut problems)).await.err());
         problems.is_complete &= failure.is_none();
         match failure {
             None => {}
@@ -53,6 +57,27 @@ impl Diagnosis<'_> {
         Ok(problems)
     }
 
+    fn add_crontabs(self, now: Timestamp, problems: &mut Problems) {
+        for crontab in self.frontend.node.crontabs.list(self.namespace.id) {
+            let ends = crontab.unmailed.iter().map(unmailed_until).filter(|at| *at > now);
+            problems.changes_at = problems.changes_at.into_iter().chain(ends).min();
+            let listed = |problem| Listed { workflow_type: String::new(), problem };
+            problems
+                .listed
+                .extend(explain::crontab::problems(&crontab, now).into_iter().map(listed));
+        }
+    }
+
+    async fn add_removed(self, now: Timestamp, problems: &mut Problems) -> Result<(), WireError> {
+        let mut recent = self.frontend.node.removed_work.list(self.namespace.id, now);
+        recent.retain(|work| now.since(remove_time(work)) < NOTICE_FOR);
+        let removed = still_removed(self.frontend, self.namespace, recent).await?;
+        let facts = removed.iter().map(|work| Recurring::of(RecurringWork::clone(work), now));
+        let listed = |problem| Listed { workflow_type: String::new(), problem };
+        problems.listed.extend(facts.filter_map(|it| it.problem()).map(listed));
+        Ok(())
+    }
+
     async fn add_problems_of(
         self,
         kind: RecurringKind,
@@ -64,7 +89,8 @@ impl Diagnosis<'_> {
             for work in page {
                 problems.is_complete &= !work.key.as_ref().is_some_and(is_stand_in);
                 // Work becomes overdue without a write.
-                let ahead = work.health.as_ref().and_then(overdue_time).filter(|at| *at > time);
+                let times = work.health.iter().flat_map(|it| [overdue_time(it), late_time(it)]);
+                let ahead = times.flatten().filter(|at| *at > time).min();
                 let changes_at = ahead.map(|at| now.after(at.since(time)));
                 problems.changes_at = problems.changes_at.into_iter().chain(changes_at).min();
                 let state = work.state();
@@ -84,13 +110,14 @@ impl Diagnosis<'_> {
         server: &ExplainContext,
         asks: bool,
     ) -> Result<Explanation, WireError> {
-        let work = self.recurring_work(key.clone()).await?;
+        let work = self.recurring_work(key.clone(), true).await?;
         let work =
             work.ok_or_else(|| WireError::not_found(format!("{} not found", key.kind().noun())))?;
         // The id of a crontab's line is `CRONTAB.NAME`.
         let (may_be_line, may_be_used_up) = (key.id.contains('.'), work.next_times.is_empty());
+        let exists = work.remove_time.is_none();
         let mut facts = Recurring::of(work, self.time_of(key.kind()));
-        if key.kind() == RecurringKind::Schedule && (may_be_line || may_be_used_up) {
+        if exists && key.kind() == RecurringKind::Schedule && (may_be_line || may_be_used_up) {
             let (namespace, schedule_id) = (self.namespace.name.to_string(), key.id.clone());
             let described =
                 call(self.frontend, DescribeScheduleRequest { namespace, schedule_id }).await?;
@@ -114,7 +141,7 @@ impl Diagnosis<'_> {
         id: &str,
         why: Explanation,
     ) -> Result<Explanation, WireError> {
-        Ok(match self.recurring_work(RecurringKey::new(kind, id)).await? {
+        Ok(match self.recurring_work(RecurringKey::new(kind, id), false).await? {
             Some(work) => Recurring::of(work, self.time_of(kind)).add_to(why),
             None => why,
         })
@@ -138,10 +165,15 @@ impl Diagnosis<'_> {
         Ok(found)
     }
 
-    async fn recurring_work(self, key: RecurringKey) -> Result<Option<RecurringWork>, WireError> {
+    async fn recurring_work(
+        self,
+        key: RecurringKey,
+        includes_removed: bool,
+    ) -> Result<Option<RecurringWork>, WireError> {
         let request = DescribeRecurringWorkRequest {
             namespace: self.namespace.name.to_string(),
             key: Some(key),
+            includes_removed,
         };
         match call(self.frontend, request).await {
             Err(error) if error.code == Code::NotFound => Ok(None),

@@ -4,9 +4,7 @@ use std::cmp::Reverse;
 
 use engine::explain::expected;
 use engine::values::time::Timestamp;
-use node::Node;
 use proto::steadfast::api::v1 as own;
-use uuid::Uuid;
 
 use crate::{Call, WireError};
 
@@ -28,7 +26,7 @@ pub(crate) async fn set(
         ..expected::entry(&request.key.unwrap_or_default(), &request.note)?
     };
     node.expected_errors.set::<WireError>(namespace.id, &entry).await?;
-    wake_alerts(node, namespace.id);
+    frontend.wake_alerts(namespace.id);
     Ok(own::SetExpectedErrorResponse { expected_error: Some(entry) })
 }
 
@@ -39,11 +37,6 @@ pub(crate) async fn delete(
         let id = text::cut(&request.id, 100);
         return Err(WireError::not_found(format!("There is no expected error {id:?}.")));
     }
-    wake_alerts(&frontend.node, namespace.id);
+    frontend.wake_alerts(namespace.id);
     Ok(own::DeleteExpectedErrorResponse {})
-}
-
-/// The alerts search a namespace again only after a write in it.
-fn wake_alerts(node: &Node, namespace: Uuid) {
-    node.shards.counters().wrote(&[namespace]);
 }

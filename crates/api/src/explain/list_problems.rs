@@ -122,6 +122,11 @@ impl Diagnosis<'_> {
         let found = self.search(kind, server, max).await?;
         let mut listed: Vec<_> = found.listed.into_iter().map(|it| it.problem).collect();
         listed.sort_by_key(|problem| Reverse(problem.level));
+        // The last row counts what is failing or overdue, so notices that have no room are left out.
+        if kind == ProblemKind::Schedules {
+            let urgent = listed.partition_point(|problem| problem.level() != Level::Info);
+            listed.truncate(urgent.max(max.min(urgent + LISTED_MAX)));
+        }
         let more = match kind {
             ProblemKind::Schedules => listed.get(max..).and_then(recurring::more),
             _ => listed.get(max).map(problem::more),

@@ -25,6 +25,7 @@ use tokio::time::sleep;
 use super::function_runs::of_endpoints;
 use super::{ask_bus, check_signing_key};
 use crate::diagnosis::functions::{stuck_runs, with_what_waits};
+use crate::recurring::removed;
 use crate::{Call, Frontend, WireError};
 
 const TEXT_MAX: usize = 2000;
@@ -62,6 +63,7 @@ pub(crate) async fn register(
     let has_line = |id: &String| held_back.get(id).is_some_and(|counts| counts.waiting > 0);
     let for_bus = registered.functions.iter().filter(|it| it.has_crons() || has_line(&it.id));
     let for_bus = Vec::from_iter(for_bus.map(|function| function.id.clone()));
+    removed::keep_cron_functions(&frontend, &namespace, &name, &registered.functions).await?;
     let has_changed =
         node.functions.apps.register(namespace.id, registered, node.clock.now()).await?;
     node.functions.outages.end_all(namespace.id, &name);
@@ -138,6 +140,7 @@ pub fn keep_in_sync(frontend: Arc<Frontend>, url: String) -> BoxFuture<'static, 
 pub(crate) async fn delete(
     Call { frontend, request, namespace, .. }: Call<own::DeleteAppRequest>,
 ) -> Result<own::DeleteAppResponse, WireError> {
+    removed::keep_cron_functions(&frontend, &namespace, &request.name, &[]).await?;
     if !frontend.node.functions.apps.delete(namespace.id, &request.name).await? {
         return Err(WireError::not_found("There is no such app."));
     }

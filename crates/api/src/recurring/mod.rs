@@ -7,14 +7,24 @@ mod cron_functions;
 mod cron_workflows;
 pub(crate) mod describe_recurring_work;
 pub(crate) mod job_schedulers;
+mod judge;
+pub(crate) mod late;
 pub(crate) mod list_recurring_work;
 pub(crate) mod pages;
+pub(crate) mod removed;
 mod schedules;
 
 use engine::values::limits::Limits;
+use engine::values::time::Timestamp;
 use proto::steadfast::api::v1::{RecurringKey, RecurringKind};
 
-use crate::{WireError, validate};
+use crate::{Frontend, WireError, validate};
+
+/// The present on the clock of a kind's due times. Jobs have the server's time, and all others that of the wall clock.
+pub(crate) fn time_of(frontend: &Frontend, kind: RecurringKind) -> Timestamp {
+    let clock = &frontend.node.clock;
+    if kind == RecurringKind::JobScheduler { clock.now() } else { clock.read().wall() }
+}
 
 fn unknown_kind() -> WireError {
     WireError::invalid(

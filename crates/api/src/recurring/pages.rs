@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use engine::Namespace;
+use engine::values::recurring::LISTED_RUNS_MAX;
 use proto::steadfast::api::v1::{
     ListRecurringWorkRequest, ListRecurringWorkResponse, RecurringKind, RecurringWork,
 };
 
+use super::judge::judge;
 use super::{cron_functions, cron_workflows, job_schedulers, schedules, unknown_kind};
 use crate::{Frontend, WireError};
 
@@ -18,13 +20,15 @@ pub(super) async fn page(
     namespace: &Arc<Namespace>,
     request: &ListRecurringWorkRequest,
 ) -> Result<ListRecurringWorkResponse, WireError> {
-    match request.kind() {
+    let mut page = match request.kind() {
         RecurringKind::Schedule => schedules::list(frontend, namespace, request).await,
         RecurringKind::CronWorkflow => cron_workflows::list(frontend, namespace, request).await,
         RecurringKind::JobScheduler => job_schedulers::list(frontend, namespace, request).await,
         RecurringKind::CronFunction => cron_functions::list(frontend, namespace, request).await,
         RecurringKind::Unspecified => Err(unknown_kind()),
-    }
+    }?;
+    judge(frontend, namespace, &mut page.work, LISTED_RUNS_MAX).await;
+    Ok(page)
 }
 
 /// Has the request for the next page, until the last one is read.

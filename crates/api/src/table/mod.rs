@@ -17,6 +17,7 @@ use super::audit::list_audit_entries;
 use super::batch::*;
 use super::bulk::*;
 use super::cluster::*;
+use super::crontab;
 use super::deployment::*;
 use super::explain::*;
 use super::function::*;
@@ -142,6 +143,10 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(list_recurring_work::handle,                      Namespace,  nothing,             Read),
         rpc(describe_recurring_work::handle,                  Namespace,  nothing,             Read),
         rpc(change_recurring_work::handle,                    Namespace,  changed_work,        Write),
+        rpc(crontab::list,                                    Namespace,  nothing,             Read),
+        rpc(crontab::report,                                  Namespace,  nothing,             Write).runs_to_end(),
+        rpc(crontab::delete,                                  Namespace,  nothing,             Write).runs_to_end(),
+        rpc(crontab::mail,                                    Namespace,  nothing,             Write),
 
         // Events and functions
         rpc(events::send,                                     Namespace,  nothing,             Write).starts().large(),

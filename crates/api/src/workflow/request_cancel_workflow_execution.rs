@@ -3,6 +3,7 @@
 use engine::workflows::workflow::Input;
 use engine::workflows::workflow::input::RequestCancel;
 
+use crate::recurring::removed;
 use crate::{Call, WireError, api, validate};
 
 pub(crate) async fn handle(
@@ -10,6 +11,7 @@ pub(crate) async fn handle(
 ) -> Result<api::RequestCancelWorkflowExecutionResponse, WireError> {
     let execution = validate::execution(request.workflow_execution.as_ref())?;
     validate::links(&request.links)?;
+    removed::keep_cron_workflow(&frontend, &namespace, &execution.workflow_id).await?;
     let input = Input::RequestCancel(RequestCancel {
         reason: request.reason,
         identity: request.identity,

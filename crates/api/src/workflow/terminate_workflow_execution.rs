@@ -1,5 +1,6 @@
 use engine::workflows::workflow::Input;
 
+use crate::recurring::removed;
 use crate::{Call, WireError, api, validate};
 
 pub(crate) async fn handle(
@@ -14,6 +15,7 @@ pub(crate) async fn handle(
     if request.identity.is_empty() {
         "frontend-service".clone_into(&mut request.identity);
     }
+    removed::keep_cron_workflow(&frontend, &namespace, &execution.workflow_id).await?;
     let input = Input::Terminate(Box::new(request));
     frontend.node.shards.step(&namespace, execution.workflow_id, execution.run_id, input).await?;
     Ok(api::TerminateWorkflowExecutionResponse {})

@@ -192,6 +192,7 @@ impl Schedules<'_> {
         let request = DescribeRecurringWorkRequest {
             namespace: self.server.namespace(),
             key: Some(RecurringKey::new(RecurringKind::Schedule, wanted.id)),
+            ..Default::default()
         };
         let work = unless(Code::NotFound, self.server.call(request).await)?.and_then(|it| it.work);
         let now = jiff::Timestamp::now().as_second();

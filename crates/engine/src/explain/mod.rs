@@ -23,6 +23,7 @@ mod code;
 mod contents;
 mod context;
 mod continuation;
+pub mod crontab;
 mod elsewhere;
 mod ended;
 pub mod expected;

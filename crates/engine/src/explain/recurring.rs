@@ -3,8 +3,9 @@
 
 pub(super) use proto::CRONTAB_QUEUE_PREFIX;
 use proto::steadfast::api::v1::{
-    ActionKind, Condition, Evidence, Explanation, Level, Problem, Reason, RecurringHealth,
-    RecurringKey, RecurringKind, RecurringRun, RecurringState, RecurringWork, RunOutcome,
+    ActionKind, Condition, CrontabPlace, Evidence, Explanation, Level, Problem, Reason,
+    RecurringHealth, RecurringKey, RecurringKind, RecurringRun, RecurringState, RecurringWork,
+    RunOutcome,
 };
 use proto::steadfast::jobs::v1::JobKey;
 use proto::temporal::api::common::v1::WorkflowExecution;
@@ -14,7 +15,7 @@ use super::context::ExplainContext;
 use super::function::quoted_sentence;
 use super::words::{Target, Words, job_queue_link, say, workflow};
 use super::{Finding, action, explanation, whole};
-use crate::values::recurring::{grace_period, overdue_time};
+use crate::values::recurring::{LATE_AFTER, grace_period, overdue_time};
 use crate::values::time::Timestamp;
 
 /// How many next steps are taken over from the explanation of an open run.
@@ -62,7 +63,14 @@ impl Recurring {
     }
 
     pub fn explain(&self, context: &ExplainContext) -> Explanation {
-        let rules = [Self::trouble, Self::paused, Self::stuck_run, Self::stopped, Self::exhausted];
+        let rules = [
+            Self::removed,
+            Self::trouble,
+            Self::paused,
+            Self::stuck_run,
+            Self::stopped,
+            Self::exhausted,
+        ];
         let own = rules.into_iter().find_map(|rule| rule(self));
         let own = own.or_else(|| self.without_runner()).unwrap_or_else(|| self.waits());
         explanation(
@@ -70,12 +78,13 @@ impl Recurring {
         )
     }
 
-    /// Its row among the problems of its namespace, if it is failing or overdue.
+    /// Its row among the problems of its namespace, if it is failing, overdue or removed.
     pub fn problem(&self) -> Option<Problem> {
-        let finding = self.trouble()?;
+        let removed = self.removed().map(|finding| (Level::Info, finding));
+        let (level, finding) = removed.or_else(|| self.trouble().map(|it| (it.level(), it)))?;
         let id = |kind| if self.key.kind() == kind { self.key.id.clone() } else { String::new() };
         Some(Problem {
-            level: finding.level().into(),
+            level: level.into(),
             reason: finding.reason.into(),
             sentence: Some(finding.sentence.end()),
             detail: Some(self.last_success().end()),
@@ -122,10 +131,10 @@ impl Recurring {
     fn trouble(&self) -> Option<Finding> {
         let finding = match self.work.state() {
             RecurringState::Failing => self.failing(),
-            RecurringState::Overdue => self.overdue(),
-            RecurringState::Unspecified | RecurringState::Ok | RecurringState::Paused => {
-                return None;
+            RecurringState::Overdue => {
+                self.late().or_else(|| self.skips()).unwrap_or_else(|| self.overdue())
             }
+            _ => return None,
         };
         let mut finding = self.with_open_run(finding);
         if self.work.is_paused {
@@ -139,6 +148,9 @@ impl Recurring {
             && !self.work.note.is_empty()
         {
             return Some(finding.todo(Words::default().code(&self.work.note)));
+        }
+        if self.work.late_run.is_some() || self.work.unwanted_skip_count > 0 {
+            return Some(finding);
         }
         let run = say("Then run it").strong().text(" with ").code("steadfast schedule run");
         let run = run.text(". Only a success or a pause ends this problem.");
@@ -177,6 +189,52 @@ impl Recurring {
         Finding { since: time(run.end_time), ..finding }
     }
 
+    fn removed(&self) -> Option<Finding> {
+        let at = time(self.work.remove_time)?;
+        let sentence = self
+            .named()
+            .text(" was removed")
+            .strong()
+            .text(" at ")
+            .time(at)
+            .text(", and no longer runs.");
+        let finding = Finding::new(Condition::Terminated, Reason::RecurringWorkRemoved, sentence)
+            .todo(
+                say("Nothing, if that is meant.")
+                    .strong()
+                    .text(" Otherwise bring it back, and it keeps its history."),
+            );
+        Some(Finding { since: Some(at), ..finding })
+    }
+
+    fn late(&self) -> Option<Finding> {
+        let run = self.work.late_run.as_ref()?;
+        let due = time(run.due_time)?;
+        let sentence =
+            self.named().text(" is late.").strong().text(" Its run ").words(self.run_link(run));
+        let sentence = sentence.text(" was due at ").time(due).text(", and has not begun.");
+        let finding = Finding::new(Condition::Stuck, Reason::ScheduleMissedRuns, sentence).todo(
+            say("Check that its worker, runner or app is up")
+                .strong()
+                .text(", and has room for the run."),
+        );
+        Some(Finding { since: Some(due.after(LATE_AFTER)), ..finding })
+    }
+
+    fn skips(&self) -> Option<Finding> {
+        let count = self.work.unwanted_skip_count;
+        let skipped = format!(" has skipped {} lately,", counted(count, "run"));
+        let sentence =
+            self.named().text(skipped).strong().text(" because the run before was still open.");
+        let choice = say("Say what is meant").strong().text(" in a comment above the line: ");
+        let choice =
+            choice.code("# steadfast: overlap=allow").text(" runs both, as cron does, and ");
+        let choice = choice.code("overlap=skip").text(" skips without a problem.");
+        (count > 0).then(|| {
+            Finding::new(Condition::Stuck, Reason::ScheduleMissedRuns, sentence).todo(choice)
+        })
+    }
+
     fn overdue(&self) -> Finding {
         let RecurringHealth { missed_count, unmet_due_time, .. } = self.health;
         let unmet = time(unmet_due_time);
@@ -184,9 +242,13 @@ impl Recurring {
             _ if missed_count > 0 => (
                 say(&format!("It has missed {}.", counted(missed_count, "run"))),
                 Some(
-                    say("Was the server down?")
-                        .strong()
-                        .text(" A longer catch-up window covers a longer outage."),
+                    say(if self.work.place.is_some() {
+                        "Was the server or the runner down?"
+                    } else {
+                        "Was the server down?"
+                    })
+                    .strong()
+                    .text(" A longer catch-up window covers a longer outage."),
                 ),
             ),
             // It does not hang, and its own explanation has the remedy.
@@ -437,7 +499,7 @@ impl Recurring {
         };
         let name = say(&format!("The {} ", self.key.kind().noun())).code(&self.key.id).link(target);
         match self.key.job_queue.as_str() {
-            "" => name,
+            "" => name.words(self.work.place.as_ref().map(place_in_words).unwrap_or_default()),
             queue => name.text(" of ").words(job_queue_link(queue)),
         }
     }
@@ -506,6 +568,17 @@ pub fn more(rest: &[Problem]) -> Option<Problem> {
         recurring: Some(all),
         ..Problem::default()
     })
+}
+
+/// " (line 3 of `/etc/cron.d/backup` on `web1`)"
+pub(super) fn place_in_words(place: &CrontabPlace) -> Words {
+    let (line, file) =
+        (place.line.clone().unwrap_or_default(), place.file.clone().unwrap_or_default());
+    say(&format!(" (line {} of ", line.number))
+        .code(file.path)
+        .text(" on ")
+        .code(file.host)
+        .text(")")
 }
 
 fn no_runner() -> Words {

@@ -119,6 +119,9 @@ fn new_job(request: &JobRequest, action: &mut JobAction) -> Result<NewJob, Refus
     let is_scheduled = request.requester.schedule_id.is_some();
     if is_scheduled {
         action.keep_last = take_keep_last(&mut options)?;
+        let start_timeout_ms = take_start_timeout(&mut options)?;
+        // The runs of a backfill come all at once, and a person has asked for them.
+        action.start_timeout_ms = if action.is_backfill { 0 } else { start_timeout_ms };
     }
     let mut job = with_options(options)?;
     if job.attempts > 0 {
@@ -151,6 +154,12 @@ fn take_keep_last(options: &mut Value) -> Result<Option<u32>, Refusal> {
         Ok(count @ 1..=KEEP_LAST_MAX) => Ok(Some(count)),
         _ => Err(Refusal::invalid(format!("`keepLast` must be from 1 to {KEEP_LAST_MAX}"))),
     }
+}
+
+fn take_start_timeout(options: &mut Value) -> Result<u64, Refusal> {
+    let given = options.as_object_mut().and_then(|all| all.remove("startWithinMs"));
+    let ms = given.map_or(Some(0), |given| given.as_u64());
+    ms.ok_or_else(|| Refusal::invalid("`startWithinMs` must be a whole number"))
 }
 
 /// Turns BullMQ's two forms of a backoff into that of the protocol.
@@ -189,7 +198,7 @@ fn with_options(mut options: Value) -> Result<NewJob, Refusal> {
     };
     if allowed != options {
         return Err(Refusal::invalid(
-            "its options are delayMs, priority, lifo, group, attempts, backoff, keepCompleted, keepFailed and, for a schedule, keepLast",
+            "its options are delayMs, priority, lifo, group, attempts, backoff, keepCompleted, keepFailed and, for a schedule, keepLast and startWithinMs",
         ));
     }
     Ok(allowed)

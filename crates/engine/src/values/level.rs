@@ -20,7 +20,7 @@ pub const SAFEGUARDS: u32 = 8;
 pub const RECURRING: u32 = 9;
 /// Finds jobs whose chosen ids are numbers, or long.
 pub const ANY_IDS: u32 = 10;
-/// Continues workflows and function runs from their failed steps, and obeys the timeouts of job queues.
+/// Continues workflows and function runs from their failed steps, and obeys the timeouts of job queues and `startWithinMs`.
 pub const FAILED_WORK: u32 = 11;
 
 /// The level of this version.

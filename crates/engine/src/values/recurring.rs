@@ -6,7 +6,8 @@
 use std::time::Duration;
 
 use proto::steadfast::api::v1::{
-    ListRecurringWorkRequest, RecurringHealth, RecurringRun, RecurringState, RunOutcome,
+    ListRecurringWorkRequest, RecurringHealth, RecurringRun, RecurringState, RecurringWork,
+    RunOutcome,
 };
 
 use super::cron::Cron;
@@ -19,6 +20,14 @@ pub const LISTED_RUNS_MAX: usize = 10;
 
 /// If the wall clock was set back by at most this, recurring work waits until it has caught up.
 pub(crate) const CLOCK_WAIT_MAX: Duration = Duration::from_secs(600);
+
+/// A run that has not begun so long after its due time is late.
+pub const LATE_AFTER: Duration = Duration::from_secs(5 * 60);
+
+/// Why a due time is skipped by the overlap policy.
+pub(crate) const STILL_OPEN: &str = "another run was still open";
+/// The error of a job that no worker has taken within its `startWithinMs`. Its schedule counts the run as missed.
+pub(crate) const NOT_TAKEN: &str = "no worker or runner has taken it in time";
 
 const ERROR_CHARS_MAX: usize = 200;
 
@@ -42,8 +51,11 @@ impl Detail {
         if request.only_problems { Self::Problems } else { Self::Listed }
     }
 
-    pub(crate) fn has_times_for(self, state: RecurringState) -> bool {
-        self != Self::Problems || state.is_problem()
+    pub(crate) fn has_times_for(self, work: &RecurringWork, now: Timestamp) -> bool {
+        let is_due = |health: &RecurringHealth| may_be_late(health, now);
+        self != Self::Problems
+            || work.state().is_problem()
+            || work.health.as_ref().is_some_and(is_due)
     }
 
     pub(crate) fn runs_max(self) -> usize {
@@ -151,6 +163,29 @@ pub fn overdue_time(health: &RecurringHealth) -> Option<Timestamp> {
     Some(due.after(grace_period(health)?))
 }
 
+/// When the run of the unmet due time is late, unless it has begun. Only the worker's side knows that, so readers ask there.
+pub fn late_time(health: &RecurringHealth) -> Option<Timestamp> {
+    Some(Timestamp::from_proto(health.unmet_due_time.as_ref()?).after(LATE_AFTER))
+}
+
+pub fn may_be_late(health: &RecurringHealth, now: Timestamp) -> bool {
+    late_time(health).is_some_and(|at| at <= now)
+}
+
+/// How many of the last due times were skipped for an open run, if that has happened again, or if no later run has succeeded yet.
+/// Otherwise 0. `runs` has the latest first.
+pub fn repeated_skips(runs: &[RecurringRun]) -> u64 {
+    let last = || runs.iter().take(LISTED_RUNS_MAX).filter(|run| !run.is_manual);
+    let is_skip =
+        |run: &&RecurringRun| run.outcome() == RunOutcome::Skipped && run.error == STILL_OPEN;
+    let mut unmet = last().take_while(|run| run.outcome() != RunOutcome::Succeeded);
+    if last().filter(is_skip).count() > 1 || unmet.any(|run| is_skip(&run)) {
+        last().filter(is_skip).map(|run| run.count).sum()
+    } else {
+        0
+    }
+}
+
 /// From when on it is failing or overdue, unless a success or a pause comes first.
 pub fn attention_time(health: &RecurringHealth) -> Option<Timestamp> {
     let is_already = health.failure.is_some() || health.missed_count > 0;
@@ -213,6 +248,20 @@ mod tests {
             }
             record(&mut health, &run(RunOutcome::Succeeded));
             assert_eq!(state(&health, false, hour(10_000)), RecurringState::Ok);
+        }
+    }
+
+    #[test]
+    fn one_skip_ends_with_a_later_success_and_a_second_one_stays() {
+        for (latest_first, count) in
+            [("s+", 1), ("os+", 1), ("+s+", 0), ("+s+s+", 2), ("+++++++s++s", 0)]
+        {
+            let runs = latest_first.chars().map(|letter| match letter {
+                's' => RecurringRun { error: STILL_OPEN.to_owned(), ..run(RunOutcome::Skipped) },
+                '+' => run(RunOutcome::Succeeded),
+                _ => run(RunOutcome::Open),
+            });
+            assert_eq!(repeated_skips(&Vec::from_iter(runs)), count, "{latest_first}");
         }
     }
 

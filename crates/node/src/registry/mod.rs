@@ -11,8 +11,10 @@
 //! May use `peers` and the store.
 
 pub(crate) mod catalogs;
+pub mod crontabs;
 pub mod expected_errors;
 pub mod namespaces;
+pub mod removed_work;
 pub(crate) mod routes;
 pub mod saved_views;
 pub mod task_queues;

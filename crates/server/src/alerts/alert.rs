@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 /// The reason of recurring work whose last run has failed.
 pub(super) const FAILING: &str = "ScheduleActionFails";
 
+pub(super) const REMOVED: &str = "RecurringWorkRemoved";
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Alert {
     /// The same for as long as the cause is the same, also after a restart.
@@ -49,6 +51,11 @@ impl Alert {
     /// Whether it is about a schedule, a cron workflow, a job scheduler or a cron function.
     pub(super) fn is_recurring(&self) -> bool {
         self.reason.starts_with("Schedule")
+    }
+
+    /// Whether it tells of something that has happened, and may be meant. Receivers are not reminded of it.
+    pub(super) fn is_notice(&self) -> bool {
+        self.reason == REMOVED
     }
 
     /// The reason that counts for its id and for floods. Recurring work keeps its alert when it goes from overdue to failing.

@@ -17,7 +17,7 @@ use text::duration::rounded;
 use text::{cut, size};
 use ui::{Runbook, segment};
 
-use super::alert::{Alert, FAILING, Severity, Source, fingerprint};
+use super::alert::{Alert, FAILING, REMOVED, Severity, Source, fingerprint};
 
 const DISK_ALMOST_FULL: &str = "DiskAlmostFull";
 const SERVER_ERRORS: &str = "ServerErrors";
@@ -76,9 +76,16 @@ pub(super) fn reasons_of(kind: ProblemKind) -> Vec<String> {
                 .into()
         }
         ProblemKind::FailedFunctions => [Reason::FunctionFails, Reason::TimedOut].map(name).into(),
-        ProblemKind::Schedules => {
-            [Reason::ScheduleMissedRuns, Reason::ScheduleActionFails].map(name).into()
-        }
+        ProblemKind::Schedules => [
+            Reason::ScheduleMissedRuns,
+            Reason::ScheduleActionFails,
+            Reason::CrontabBroken,
+            Reason::CrontabShared,
+            Reason::OutputNotMailed,
+            Reason::RecurringWorkRemoved,
+        ]
+        .map(name)
+        .into(),
     }
 }
 
@@ -97,6 +104,7 @@ pub(super) fn of_problem(
     let reason = name(problem.reason());
     let page = match (recurring, task_queue.as_str()) {
         (Some(key), _) => Vec::from_iter(key.page().into_iter().map(segment)).join("/"),
+        _ if !problem.crontab.is_empty() => format!("crontabs/{}", segment(&problem.crontab)),
         _ if !job_queue.is_empty() => format!("job-queues/{}", segment(job_queue)),
         _ if !function_id.is_empty() => format!("functions/{}", segment(function_id)),
         _ if !problem.event_name.is_empty() => {
@@ -107,7 +115,7 @@ pub(super) fn of_problem(
         (None, queue) => format!("task-queues/{}", segment(queue)),
     };
     let id = match (source, problem.error.as_str()) {
-        _ if recurring.is_some() => fingerprint(&[FAILING, namespace, &page]),
+        _ if recurring.is_some() && reason != REMOVED => fingerprint(&[FAILING, namespace, &page]),
         // The failed runs of a function are one alert, whatever their errors.
         (_, "") | (Source::Store(ProblemKind::FailedFunctions), _) => {
             id_by_form(&reason, namespace, &page)

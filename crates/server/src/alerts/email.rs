@@ -10,6 +10,7 @@ use lettre::transport::smtp::extension::ClientId;
 use rustls::client::danger::ServerCertVerifier as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tls_trust::{Authorities, HostCheck, Verifier};
+use uuid::Uuid;
 
 use super::error::{DeliveryError, SmtpError};
 use super::message::Message;
@@ -87,15 +88,27 @@ impl Mailer {
     }
 
     pub(super) async fn send(&self, to: &Mailbox, message: &Message) -> Result<(), DeliveryError> {
+        self.send_text(std::slice::from_ref(to), message.id, message.subject(), message.text())
+            .await
+    }
+
+    pub(super) async fn send_text(
+        &self,
+        recipients: &[Mailbox],
+        id: Uuid,
+        subject: String,
+        text: String,
+    ) -> Result<(), DeliveryError> {
         // It keeps out-of-office replies away.
         let automatic = HeaderName::new_from_ascii_str("Auto-Submitted");
-        let mail = lettre::Message::builder()
-            .from(self.from.clone())
-            .to(to.clone())
-            .subject(message.subject())
-            .message_id(Some(format!("<{}@{}>", message.id, self.from.email.domain())))
+        let builder = lettre::Message::builder().from(self.from.clone());
+        let mail = recipients
+            .iter()
+            .fold(builder, |builder, to| builder.to(to.clone()))
+            .subject(subject)
+            .message_id(Some(format!("<{id}@{}>", self.from.email.domain())))
             .raw_header(HeaderValue::new(automatic, "auto-generated".to_owned()))
-            .singlepart(SinglePart::plain(message.text()))?;
+            .singlepart(SinglePart::plain(text))?;
         let mailer = self.clone();
         // The caller waits for the end, so each recipient holds at most one thread.
         Ok(tokio::task::spawn_blocking(move || mailer.deliver(&mail)).await??)

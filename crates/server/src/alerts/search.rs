@@ -10,7 +10,7 @@ use engine::Namespace;
 use engine::values::time::Timestamp;
 use node::cluster::problems::{self, FENCE_COUNTS_FOR};
 use node::{Fault, Node};
-use proto::steadfast::api::v1::{DescribeClusterResponse, Level, Replication};
+use proto::steadfast::api::v1::{DescribeClusterResponse, Level, Reason, Replication};
 use uuid::Uuid;
 
 use super::alert::{Alert, Source};
@@ -143,7 +143,10 @@ impl InNamespace {
                     let (listed, is_complete) = (problems.listed, problems.is_complete);
                     self.changes_at = self.changes_at.into_iter().chain(problems.changes_at).min();
                     // Limits and pauses work as designed.
-                    let listed = listed.into_iter().filter(|it| it.problem.level() != Level::Info);
+                    let listed = listed.into_iter().filter(|it| {
+                        it.problem.level() != Level::Info
+                            || it.problem.reason() == Reason::RecurringWorkRemoved
+                    });
                     let alerts = listed.map(|it| Alert {
                         workflow_type: it.workflow_type,
                         ..conditions::of_problem(

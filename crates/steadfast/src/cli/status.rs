@@ -303,6 +303,16 @@ fn why(context: &Context<'_>, problem: &Problem) -> Option<String> {
         Some(key) if key.id.is_empty() => {
             return context.command("schedule list --problems", &[], &[]);
         }
+        Some(key) if problem.reason() == Reason::RecurringWorkRemoved => {
+            let flags = [("--kind", key.kind().name()), ("--queue", key.job_queue.as_str())];
+            return context.command("schedule show", &[&key.id], &flags);
+        }
+        None if problem.reason() == Reason::OutputNotMailed => {
+            return context.command("schedule logs", &[&problem.schedule_id], &[]);
+        }
+        None if !problem.crontab.is_empty() => {
+            return context.command("schedule crontabs", &[], &[]);
+        }
         Some(key) if key.kind() == RecurringKind::CronWorkflow => Some(key.id.as_str()),
         _ => problem.example.as_ref().and_then(|example| given(&example.workflow_id)),
     };

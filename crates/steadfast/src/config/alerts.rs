@@ -1,5 +1,6 @@
 //! The flags for the server's own alerts (docs/operate/alerts.md).
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::Alerting;
@@ -13,7 +14,8 @@ use super::error::ValueError;
 use super::span::parse_span;
 use super::{FlagError, secret};
 use server::alerts::{
-    AlertSettings, Mailbox, Mailer, Monitor, Receiver, SmtpSecurity, Thresholds, Timing, reasons,
+    AlertSettings, AllowedRecipient, CrontabMailer, Mailbox, Mailer, Monitor, Receiver,
+    SmtpSecurity, Thresholds, Timing, reasons,
 };
 
 pub(super) const HEADING: &str = "Alerts";
@@ -61,6 +63,11 @@ pub(crate) struct AlertFlags {
     #[arg(long, help_heading = HEADING, value_name = "PASSWORD", value_parser = secret::parser())]
     #[arg(env = "STEADFAST_ALERT_SMTP_PASSWORD", hide_env_values = true)]
     alert_smtp_password: Option<Secret>,
+
+    /// Let `MAILTO` in crontabs name this address, or with @DOMAIN all of a domain. Those of --alert-email are allowed too. Repeatable.
+    #[arg(long, help_heading = HEADING, value_name = "ADDRESS")]
+    #[arg(env = "STEADFAST_CRON_MAIL_TO", value_delimiter = ',', hide_short_help = true)]
+    cron_mail_to: Vec<AllowedRecipient>,
 
     /// How long a problem must last until it is reported, and be gone until it is resolved. Default: 2m.
     #[arg(long, help_heading = HEADING, value_name = "SPAN", value_parser = parse_span)]
@@ -155,21 +162,31 @@ impl AlertFlags {
     /// `needs_receiver` is set for a server whose problems somebody must hear of.
     pub(crate) fn alerting(&self, needs_receiver: bool) -> Alerting {
         let has_receiver = !self.alert_webhook.is_empty() || !self.alert_email.is_empty();
+        let (allowed, operators) = (self.cron_mail_to.clone(), self.alert_email.clone());
+        // `options` has refused wrong settings.
+        let mailer = self.mailer().ok().flatten();
         Alerting {
             backlog_age: self.backlog_age(),
+            has_receiver,
+            mailer: mailer
+                .map(|mailer| Arc::new(CrontabMailer { mailer, allowed, operators }) as _),
             lacks_receiver: needs_receiver && !has_receiver,
         }
     }
 
     fn mailer(&self) -> Result<Option<Mailer>, FlagError> {
-        let has_recipient = !self.alert_email.is_empty();
+        let has_recipient = !self.alert_email.is_empty() || !self.cron_mail_to.is_empty();
         let (server, from) = match (&self.alert_smtp, &self.alert_email_from, has_recipient) {
             (None, None, false) => return Ok(None),
             (Some(server), Some(from), true) => (server.expose(), from.clone()),
             _ => {
                 return Err(FlagError::Needs(
                     "e-mail",
-                    "--alert-email, --alert-email-from and --alert-smtp",
+                    if self.cron_mail_to.is_empty() {
+                        "--alert-email, --alert-email-from and --alert-smtp"
+                    } else {
+                        "--alert-email-from and --alert-smtp"
+                    },
                 ));
             }
         };

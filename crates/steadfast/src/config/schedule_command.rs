@@ -15,6 +15,8 @@ use super::span::parse_span;
 pub(crate) enum ScheduleCommand {
     /// List all that recurs, with what is failing or overdue first.
     List(ListRecurring),
+    /// List the crontabs, with their hosts, users, paths, runners and errors.
+    Crontabs,
     /// Show its state, its next times and its last runs.
     #[command(alias = "describe")]
     Show {

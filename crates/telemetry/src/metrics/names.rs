@@ -179,7 +179,7 @@ metrics! {
 
     // Schedules
     RECURRING_PROBLEMS: Gauge "steadfast_recurring_problems"
-        "Schedules, cron workflows, job schedulers and cron functions that are failing or overdue.";
+        "Schedules, cron workflows, job schedulers and cron functions that are failing or overdue, and crontabs with a problem.";
     RECURRING_LAST_SUCCESS: Gauge "steadfast_recurring_last_success_timestamp_seconds"
         "When recurring work has last succeeded, in seconds since 1970.";
     SCHEDULE_ACTION_SUCCESS: Counter "schedule_action_success"

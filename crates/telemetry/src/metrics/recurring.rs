@@ -11,6 +11,8 @@ pub struct RecurringGauges {
     /// The first [`ROWS_MAX`] problems.
     named: Vec<(RecurringKey, RecurringState)>,
     others: Vec<(RecurringKind, RecurringState)>,
+    /// Those with a problem of their own.
+    crontabs: Vec<String>,
     /// In seconds since 1970.
     successes: Vec<(RecurringKey, i64)>,
 }
@@ -29,6 +31,10 @@ impl RecurringGauges {
         }
     }
 
+    pub fn add_crontabs(&mut self, names: impl Iterator<Item = String>) {
+        self.crontabs.extend(names);
+    }
+
     pub fn add_successes(&mut self, all: &[RecurringWork]) {
         self.successes.extend(all.iter().filter_map(last_success));
     }
@@ -45,6 +51,15 @@ impl RecurringGauges {
         }
         for (key, state) in &self.named {
             out.count(&names::RECURRING_PROBLEMS, &labels(key).with("state", state.word()), 1);
+        }
+        for (index, name) in self.crontabs.iter().enumerate() {
+            let id = if index < ROWS_MAX { name } else { OTHER };
+            let labels = namespace.with("kind", "crontab").with("id", id).with("queue", "");
+            out.count(
+                &names::RECURRING_PROBLEMS,
+                &labels.with("state", RecurringState::Failing.word()),
+                1,
+            );
         }
         // These series are always there, which tells "no problem" from "no data".
         for kind in RecurringKind::ALL {

@@ -83,7 +83,8 @@ impl Schedules {
         caller.must(id, &pause).await?;
         // Only this call also shows the actions whose start is under way.
         let key = Some(RecurringKey::new(RecurringKind::Schedule, id));
-        let describe = DescribeRecurringWorkRequest { namespace: namespace(), key };
+        let describe =
+            DescribeRecurringWorkRequest { namespace: namespace(), key, ..Default::default() };
         loop {
             let runs = caller.must(id, &describe).await?.work.unwrap_or_default().runs;
             if runs.iter().all(|run| run.outcome() != RunOutcome::Open) {

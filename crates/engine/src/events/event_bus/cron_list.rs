@@ -39,7 +39,7 @@ pub fn work(
     let rows = read_rows(functions, found)?;
     let mut all = Vec::from_iter(rows.iter().map(|rows| rows.judge(now)));
     let mut detailed = Vec::from_iter(all.iter_mut().zip(&rows));
-    detailed.retain(|(work, _)| detail.has_times_for(work.state()));
+    detailed.retain(|(work, _)| detail.has_times_for(work, now));
     if !detailed.is_empty() {
         let ranges = detailed.iter().map(|(_, rows)| keys::cron_runs(&rows.function.id).range());
         let query = RowQuery { reverse: true, ..RowQuery::of(ranges.collect(), detail.runs_max()) };

@@ -13,6 +13,7 @@ use crate::jobs::job::OpenJob;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Queue, Transaction, job_event, later, until};
 use crate::owned_rows::key;
+use crate::values::recurring::STILL_OPEN;
 
 /// How many further times are tried if their jobs exist already.
 const TIMES_TRIED: usize = 32;
@@ -253,7 +254,7 @@ impl Transaction<'_> {
         self.remove_one(job)?;
         scheduler.count = scheduler.count.saturating_sub(1);
         self.put_scheduler(queue, scheduler, due);
-        self.record_run(&mut health, &skipped(due, 1, "another run was still open"))?;
+        self.record_run(&mut health, &skipped(due, 1, STILL_OPEN))?;
         self.save_health(health)?;
         self.follow_up(job).map(|()| true)
     }

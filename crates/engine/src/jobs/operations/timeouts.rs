@@ -10,6 +10,7 @@ use crate::jobs::job::OpenJob;
 use crate::jobs::keys;
 use crate::jobs::transaction::{Decided, Queue, Transaction, later};
 use crate::values::formats::queue_set::JobTimer;
+use crate::values::recurring::NOT_TAKEN;
 use crate::values::time::Timestamp;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,6 +19,8 @@ enum Timeout {
     Execution,
     /// Of one attempt.
     Run,
+    /// Of the wait for the first worker.
+    Start,
 }
 
 impl Transaction<'_> {
@@ -34,7 +37,10 @@ impl Transaction<'_> {
         let execution =
             of(Timeout::Execution, added_at, action.map_or(0, |it| it.execution_timeout_ms));
         let run = of(Timeout::Run, started_at, run_ms);
-        let (end, timeout, ms) = execution.into_iter().chain(run).min()?;
+        let is_untaken = job.attempts_started == 0 && job.stored.retried_at.is_none();
+        let waits_since = is_untaken.then(|| job.due_at.unwrap_or(0).max(job.added_at));
+        let start = of(Timeout::Start, waits_since, action.map_or(0, |it| it.start_timeout_ms));
+        let (end, timeout, ms) = execution.into_iter().chain(run).chain(start).min()?;
         // The worker may have finished in time while the server was away.
         let put_off = started_at.map(|began| {
             self.time.downtime.put_off(Timestamp::from_millis(end), Timestamp::from_millis(began))
@@ -54,8 +60,9 @@ impl Transaction<'_> {
 
     pub(super) fn remove_timer(&mut self, job: &OpenJob) -> Decided<()> {
         let action = job.stored.action.as_ref();
-        if action.is_none_or(|it| it.run_timeout_ms == 0 && it.execution_timeout_ms == 0)
-            && self[job.queue].settings.timeout_ms.is_none()
+        if action.is_none_or(|it| {
+            [it.run_timeout_ms, it.execution_timeout_ms, it.start_timeout_ms] == [0; 3]
+        }) && self[job.queue].settings.timeout_ms.is_none()
         {
             return Ok(());
         }
@@ -98,6 +105,7 @@ impl Transaction<'_> {
             Timeout::Execution => {
                 self.end_early(job, Status::TimedOut, &format!("the job timed out after {span}"))
             }
+            Timeout::Start => self.end_early(job, Status::TimedOut, NOT_TAKEN),
             Timeout::Run => {
                 let fail = Fail {
                     error: format!("the attempt timed out after {span}"),

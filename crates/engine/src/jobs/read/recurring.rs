@@ -163,7 +163,11 @@ impl Reader<'_> {
                 item.runs = item.stored.catch_up(&item.scheduler, &item.jobs, now);
             }
         }
-        let is_detailed = |item: &Item<'_>| !is_brief || item.state(now).is_problem();
+        let is_detailed = |item: &Item<'_>| {
+            let may_be_late =
+                recurring::may_be_late(&item.stored.health, Timestamp::from_millis(now));
+            !is_brief || may_be_late || item.state(now).is_problem()
+        };
         let with_runs = items.iter_mut().filter(|it| it.stored.run_count > 0 && is_detailed(it));
         self.add_runs(with_runs.collect(), runs_max)?;
         let work = items.iter().map(|item| match is_detailed(item) {

@@ -28,7 +28,7 @@ impl State {
             }
             ChangeKind::PassedOver(passed) => self.passed_over(passed),
             ChangeKind::Skipped(number) => {
-                self.not_started(*number, (RunOutcome::Skipped, "another run was still open"));
+                self.not_started(*number, (RunOutcome::Skipped, recurring::STILL_OPEN));
             }
             ChangeKind::Dropped(number) => self.not_started(*number, self.why_dropped()),
             ChangeKind::StartRequested(requested) => {
@@ -212,6 +212,10 @@ impl State {
         // A terminated workflow only has an error if it has broken a limit of the server.
         if closed.status() == Status::Terminated && !is_job && !run.error.is_empty() {
             run.set_outcome(RunOutcome::Failed);
+        }
+        if closed.status() == Status::TimedOut && is_job && run.error == recurring::NOT_TAKEN {
+            run.set_outcome(RunOutcome::Missed);
+            run.count = 1;
         }
         self.core.history.put(closed.number, &run);
         // After a success by hand, such a schedule still runs nothing until a person resumes it.

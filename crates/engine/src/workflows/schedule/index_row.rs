@@ -17,7 +17,7 @@ use crate::values::formats::schedule::{MemoAppendix, Summary};
 use crate::values::recurring::{self, LISTED_RUNS_MAX};
 use crate::values::time::Timestamp;
 
-/// From this time on, an open schedule is failing or overdue. The store can filter by this attribute, but no client sees it.
+/// From this time on, an open schedule may be failing or overdue. The store can filter by this attribute, but no client sees it.
 pub const ATTENTION_TIME: &str = "steadfast:schedule-attention-time";
 
 /// The memo field with a `ScheduleListInfo`.
@@ -50,7 +50,7 @@ pub(super) fn row(state: &State, namespace: &Namespace) -> IndexRow {
     let typed = typed_attributes(&all, namespace);
     let typed = typed.filter(|(name, _)| name != NAMESPACE_DIVISION && name != ATTENTION_TIME);
     let summary = state.is_open().then(|| summary(state));
-    let attributes = typed.chain(summary.as_ref().map(attention)).collect();
+    let attributes = typed.chain(summary.as_ref().map(|it| attention(state, it))).collect();
     let appendix = MemoAppendix { summary };
     IndexRow {
         status: state.status() as i32,
@@ -83,8 +83,13 @@ fn summary(state: &State) -> Summary {
     summary
 }
 
-fn attention(summary: &Summary) -> (String, Value) {
-    let time = recurring::attention_time(&summary.health).filter(|_| !summary.is_paused_by_person);
+/// Readers find out whether a run is really late, and whether a crontab wants its skips.
+fn attention(state: &State, summary: &Summary) -> (String, Value) {
+    let is_line = state.job_queue().is_some_and(|it| it.starts_with(proto::CRONTAB_QUEUE_PREFIX));
+    let skips = (is_line && recurring::repeated_skips(&summary.runs) > 0).then_some(Timestamp::MIN);
+    let times =
+        [recurring::attention_time(&summary.health), recurring::late_time(&summary.health), skips];
+    let time = times.into_iter().flatten().min().filter(|_| !summary.is_paused_by_person);
     (ATTENTION_TIME.to_owned(), Value::Datetime(time.map_or(i64::MAX, |time| time.0)))
 }
 

@@ -60,5 +60,6 @@ fn work(id: &str, info: ScheduleListInfo, summary: Summary, now: Timestamp) -> R
         runs: summary.runs,
         warnings: due_times::warnings(&spec, now.0),
         note: info.notes,
+        ..RecurringWork::default()
     }
 }

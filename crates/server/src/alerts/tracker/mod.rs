@@ -10,6 +10,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use engine::values::removed_work::NOTICE_FOR;
 use engine::values::time::Timestamp;
 use node::visibility::RECENT_FOR;
 use serde::{Deserialize, Serialize};
@@ -347,13 +348,18 @@ impl Tracker {
         let with = |state| self.causes.values().filter(move |cause| cause.state == state);
         let (fired, mut known): (Vec<_>, Vec<_>) =
             with(State::Firing).partition(|cause| cause.change > informed.change);
+        known.retain(|cause| !cause.alert.is_notice());
         let firing_count = fired.len() + known.len();
         let is_due = |it: &&Cause| now.since(it.changed.max(informed.reminded)) >= timing.repeat;
         if !known.iter().any(is_due) {
             known.clear();
         }
         let is_new = |cause: &&Cause| cause.change > informed.change.max(informed.joined);
-        let resolved: Vec<_> = with(State::Resolved).filter(is_new).collect();
+        // A notice ends by itself after a day. Only an earlier end is news, because then the work is back.
+        let has_expired =
+            |it: &&Cause| it.alert.is_notice() && it.changed.since(it.alert.since) >= NOTICE_FOR;
+        let resolved: Vec<_> =
+            with(State::Resolved).filter(is_new).filter(|it| !has_expired(it)).collect();
 
         let is_empty = fired.is_empty() && known.is_empty() && resolved.is_empty();
         let is_urgent = fired.iter().any(|cause| cause.alert.severity == Severity::Critical);

@@ -18,7 +18,9 @@ const NAMED_MAX: usize = 5;
 
 pub(super) async fn describe(context: &Context<'_>, key: &RecurringKey) -> Result<RecurringWork> {
     let (namespace, key) = (context.namespace.clone(), Some(key.clone()));
-    let described = context.call(DescribeRecurringWorkRequest { namespace, key }).await?;
+    let described = context
+        .call(DescribeRecurringWorkRequest { namespace, key, includes_removed: true })
+        .await?;
     Ok(described.work.unwrap_or_default())
 }
 
@@ -29,7 +31,15 @@ pub(super) fn in_words(key: &RecurringKey) -> String {
 
 pub(super) async fn key_of(context: &Context<'_>, named: &Named) -> Result<RecurringKey> {
     let Named { id, kind, queue } = named;
-    let keys = keys_and_notes(context, named, id).await?.into_iter().map(|(key, _)| key);
+    let mut found = listed(context, named, id).await?;
+    // What exists goes before what was removed.
+    if found.iter().any(|work| {
+        work.remove_time.is_none()
+            && work.key.as_ref().is_some_and(|key| key.id == *id || may_be_line(key, id))
+    }) {
+        found.retain(|work| work.remove_time.is_none());
+    }
+    let keys = found.into_iter().filter_map(|work| work.key);
     let (mut exact, partial): (Vec<_>, Vec<_>) = keys.partition(|key| key.id == *id);
     if exact.len() > 1 {
         let choices = Vec::from_iter(exact.iter().take(NAMED_MAX).map(flag_for)).join(" or ");
@@ -91,7 +101,13 @@ fn may_be_line(key: &RecurringKey, name: &str) -> bool {
 /// The name of the crontab of which the schedule is a line.
 pub(super) async fn crontab_of(context: &Context<'_>, id: &str) -> Result<Option<String>> {
     let (namespace, schedule_id) = (context.namespace.clone(), id.to_owned());
-    Ok(context.call(DescribeScheduleRequest { namespace, schedule_id }).await?.crontab())
+    let key = RecurringKey::new(RecurringKind::Schedule, id);
+    // A runner of an earlier release leaves no record, and a removed line has no schedule.
+    match describe(context, &key).await? {
+        RecurringWork { place: Some(place), .. } => Ok(Some(place.crontab)),
+        RecurringWork { remove_time: Some(_), .. } => Ok(None),
+        _ => Ok(context.call(DescribeScheduleRequest { namespace, schedule_id }).await?.crontab()),
+    }
 }
 
 /// A name that a line of a crontab has got later is only in its note, "NAME in PATH".
@@ -111,28 +127,34 @@ fn flag_for(key: &RecurringKey) -> String {
     }
 }
 
-/// All of the named kind and queue that have `search` in their id.
 async fn keys_and_notes(
     context: &Context<'_>,
     named: &Named,
     search: &str,
 ) -> Result<Vec<(RecurringKey, String)>> {
+    let existing =
+        listed(context, named, search).await?.into_iter().filter(|it| it.remove_time.is_none());
+    Ok(existing.filter_map(|work| Some((work.key?, work.note))).collect())
+}
+
+/// All of the named kind and queue that have `search` in their id.
+async fn listed(context: &Context<'_>, named: &Named, search: &str) -> Result<Vec<RecurringWork>> {
     let mut request = ListRecurringWorkRequest {
         namespace: context.namespace.clone(),
         kind: named.kind.unwrap_or_default().into(),
         search: search.to_owned(),
         page_size: PAGE_MAX as i32,
+        includes_removed: true,
         ..Default::default()
     };
-    let mut keys: Vec<(RecurringKey, String)> = Vec::new();
+    let is_in_queue =
+        |key: &RecurringKey| named.queue.as_ref().is_none_or(|it| key.job_queue == *it);
+    let mut all = Vec::new();
     loop {
         let page = context.call(request.clone()).await?;
-        keys.extend(page.work.into_iter().filter_map(|work| Some((work.key?, work.note))));
+        all.extend(page.work.into_iter().filter(|it| it.key.as_ref().is_some_and(is_in_queue)));
         if page.next_page_token.is_empty() {
-            keys.retain(|(key, _)| {
-                named.queue.as_ref().is_none_or(|queue| key.job_queue == *queue)
-            });
-            return Ok(keys);
+            return Ok(all);
         }
         request.next_page_token = page.next_page_token;
     }

@@ -1,9 +1,10 @@
 //! `steadfast schedule`, for all four kinds of recurring work.
 //!
 //! [`find`] finds what an id means. [`show`] and [`logs`] print it, and [`change`] changes it.
-//! [`runners`] finds out who is missing.
+//! [`runners`] finds out who is missing. [`crontabs`] lists those.
 
 mod change;
+mod crontabs;
 mod find;
 mod logs;
 mod runners;
@@ -24,6 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub(super) async fn schedule(context: &Context<'_>, asked: &ScheduleCommand) -> Result<ExitCode> {
     match asked {
         ScheduleCommand::List(asked) => show::list(context, asked).await?,
+        ScheduleCommand::Crontabs => crontabs::list(context).await?,
         ScheduleCommand::Show { named, limit } => {
             show::show(context, &key_of(context, named).await?, *limit).await?;
         }

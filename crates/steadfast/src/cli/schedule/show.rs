@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use engine::values::recurring::{LISTED_RUNS_MAX, grace_period};
 use proto::steadfast::api::v1::{
-    ListRecurringWorkRequest, RecurringKey, RecurringRun, RecurringState, RecurringWork, RunOutcome,
+    CrontabPlace, ListRecurringWorkRequest, RecurringKey, RecurringRun, RecurringState,
+    RecurringWork, RunOutcome,
 };
 use text::duration::{precise, rounded};
 
@@ -30,6 +31,7 @@ pub(super) async fn list(context: &Context<'_>, asked: &ListRecurring) -> Result
         kind: asked.kind.unwrap_or_default().into(),
         search: asked.search.clone().unwrap_or_default(),
         only_problems: true,
+        includes_removed: true,
         page_size: PAGE_MAX as i32,
         ..Default::default()
     };
@@ -50,7 +52,9 @@ pub(super) async fn list(context: &Context<'_>, asked: &ListRecurring) -> Result
     let if_empty = match (asked.search.is_some() || asked.kind.is_some(), asked.problems) {
         (true, _) => "Nothing matches.",
         (false, true) => "Nothing is failing or overdue.",
-        (false, false) => "Nothing recurs in this namespace. steadfast cron FILE runs a crontab.",
+        (false, false) => {
+            "Nothing recurs in this namespace. steadfast cron FILE --classic runs a crontab."
+        }
     };
     listing.end(has_more, if_empty)
 }
@@ -69,7 +73,9 @@ pub(super) async fn show(context: &Context<'_>, key: &RecurringKey, limit: Limit
     let all = [
         ("Id", key.id.clone()),
         ("Kind", key.kind_in_words()),
+        ("Crontab", work.place.as_ref().map(CrontabPlace::in_words).unwrap_or_default()),
         ("State", state(&work)),
+        ("Removed", work.remove_time.map(|at| context.time(of_wire(Some(at)))).unwrap_or_default()),
         ("Problem", problem(context, &work)),
         ("Note", work.note.clone()),
         ("When", work.when.clone()),
@@ -104,7 +110,16 @@ fn problem(context: &Context<'_>, work: &RecurringWork) -> String {
     let Some(health) = work.health.as_ref().filter(|_| work.state().is_problem()) else {
         return String::new();
     };
+    if let Some(run) = &work.late_run {
+        return format!("late: the run of {} has not begun", context.time(of_wire(run.due_time)));
+    }
     match &health.failure {
+        None if work.unwanted_skip_count > 0 => {
+            format!(
+                "skipped {} because the run before was still open",
+                counted(work.unwanted_skip_count, "due time")
+            )
+        }
         Some(run) => given(&run.error).unwrap_or(run.outcome().word()).to_owned(),
         None if health.missed_count > 0 => {
             format!("missed {}", counted(health.missed_count, "due time"))
@@ -128,6 +143,22 @@ fn chart(runs: &[RecurringRun], most: usize) -> String {
         if *has_failed { 'x' } else { BARS[height as usize] }
     });
     format!("{} {}", String::from_iter(bars), rounded(*latest))
+}
+
+/// "line 3 on web1"
+fn line_and_host(place: &CrontabPlace) -> String {
+    let (line, file) =
+        (place.line.clone().unwrap_or_default(), place.file.clone().unwrap_or_default());
+    format!("line {} on {}", line.number, file.host)
+}
+
+fn json_of_place(place: &CrontabPlace) -> Json {
+    let (line, file) =
+        (place.line.clone().unwrap_or_default(), place.file.clone().unwrap_or_default());
+    object! {
+        "name": place.crontab, "line": line.number, "lineName": line.name,
+        "host": file.host, "user": file.user, "path": file.path,
+    }
 }
 
 /// The members that name recurring work, and those of `more`.
@@ -164,7 +195,7 @@ impl Item for RecurringWork {
             health.last_run.as_ref().or(open).map_or("none", |run| run.outcome().word()).to_owned(),
             context.short_time(of_wire(health.last_success_time)),
             next_with_zone(context, self).unwrap_or_default(),
-            key.kind_in_words(),
+            self.place.as_ref().map_or_else(|| key.kind_in_words(), line_and_host),
             chart(&self.runs, LISTED_RUNS_MAX),
             self.when.clone(),
             note,
@@ -178,6 +209,7 @@ impl Item for RecurringWork {
         let more = object! {
             "state": word(self.state().as_str_name(), "RECURRING_STATE_"), "isPaused": self.is_paused,
             "problem": given(&problem), "note": given(&self.note), "when": self.when,
+            "crontab": self.place.as_ref().map(json_of_place), "removedAt": rfc_3339(of_wire(self.remove_time)),
             "warnings": self.warnings, "nextTimes": Vec::from_iter(next),
             "gracePeriodMs": grace_period(&health).map(|grace| grace.as_millis()),
             "lastSuccessAt": rfc_3339(of_wire(health.last_success_time)),

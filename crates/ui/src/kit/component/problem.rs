@@ -53,6 +53,9 @@ fn explaining_page(view: &View, problem: &Problem) -> Option<String> {
     if let Some(key) = &problem.recurring {
         return Some(recurring::address(view, key));
     }
+    if !problem.crontab.is_empty() {
+        return Some(view.link(["crontabs", &problem.crontab]));
+    }
     let Problem { job_queue, job_id, function_id, function_run_id, .. } = problem;
     let example = problem.example.as_ref().filter(|run| !run.workflow_id.is_empty());
     let is_of_one_job =

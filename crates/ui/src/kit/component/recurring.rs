@@ -37,7 +37,8 @@ pub(crate) fn state(work: &RecurringWork) -> Markup {
     html! {
         @match work.state() {
             RecurringState::Failing => (st(&style(Condition::Failed), if work.is_paused { "Failing, and paused" } else { "Failing" })),
-            RecurringState::Overdue => (st(&style(Condition::Stuck), "Overdue")),
+            RecurringState::Overdue => (st(&style(Condition::Stuck), overdue_word(work))),
+            RecurringState::Removed => (st(&style(Condition::Terminated), "Removed")),
             RecurringState::Paused => {
                 (st(&style(Condition::Paused), "Paused")) " " span.soft { (name::short(&work.note, NOTE_MAX)) }
             },
@@ -47,11 +48,18 @@ pub(crate) fn state(work: &RecurringWork) -> Markup {
     }
 }
 
+fn overdue_word(work: &RecurringWork) -> &'static str {
+    match (&work.late_run, work.unwanted_skip_count) {
+        (Some(_), _) => "Late",
+        (None, 0) => "Overdue",
+        (None, _) => "Skips runs",
+    }
+}
+
 fn style_of(outcome: RunOutcome) -> Style {
     match outcome {
-        RunOutcome::Unspecified | RunOutcome::Open => {
-            Style { word: "Open", ..style(Condition::Running) }
-        }
+        RunOutcome::Unspecified => Style { word: "Unknown", ..style(Condition::Canceled) },
+        RunOutcome::Open => Style { word: "Open", ..style(Condition::Running) },
         RunOutcome::Succeeded => Style { word: "Succeeded", ..style(Condition::Completed) },
         RunOutcome::Failed => style(Condition::Failed),
         RunOutcome::TimedOut => style(Condition::TimedOut),

@@ -87,7 +87,7 @@ impl Action {
             }
             Self::Delete => {
                 "It starts nothing more, and its definition is gone. This cannot be undone. Runs that have started go \
-                 on. A line that is still in its crontab comes back, without its history: remove it from the file instead."
+                 on, and its history stays for 14 days. A line that is still in its crontab comes back: remove it from the file instead."
             }
         }
     }

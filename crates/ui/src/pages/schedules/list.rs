@@ -11,7 +11,7 @@ use crate::kit::words::{number, span_text, time};
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
-    ListRecurringWorkRequest, RecurringKind, RecurringWork, RunOutcome,
+    CrontabPlace, ListRecurringWorkRequest, RecurringKind, RecurringWork, RunOutcome,
 };
 
 use super::selection::{field_name, field_value};
@@ -78,6 +78,7 @@ async fn read(
         only_problems: choice.show == "problems",
         page_size: if is_filtered { SEARCHED_AT_ONCE } else { ROWS as i32 },
         next_page_token: from_hex(values.get("page")),
+        includes_removed: true,
     };
     let (mut rows, mut skip) = (Vec::new(), values.parsed::<usize>("skip").unwrap_or(0));
     for _ in 0..CALLS_MAX {
@@ -116,7 +117,7 @@ pub(super) async fn list(view: View, values: Values) -> Result<Response, Failure
     let main = html! {
         div.row {
             h1 { "Schedules" }
-            div.row.end { (search(&path, choice)) a.btn href=(view.link(["new-schedule"])) { "New schedule…" } }
+            div.row.end { (search(&path, choice)) a.btn href=(view.link(["crontabs"])) { "Crontabs" } a.btn href=(view.link(["new-schedule"])) { "New schedule…" } }
         }
         (tabs(&path, choice, problems))
         @if !rows.is_empty() { (table(&view, &rows)) }
@@ -190,11 +191,14 @@ fn row(view: &View, work: &RecurringWork) -> Markup {
     let key = work.key.clone().unwrap_or_default();
     let address = recurring::address(view, &key);
     let last = work.health.as_ref().and_then(|health| health.last_run.as_ref());
+    let origin = work.place.as_ref().map_or_else(|| key.kind_in_words(), CrontabPlace::in_words);
     let is_open = work.runs.iter().any(|run| run.outcome() == RunOutcome::Open);
     html! {
         tr {
-            td { input type="checkbox" name=(field_name(key.kind())) value=(field_value(&key)) aria-label={ "Select " (key.id) }; }
-            td { a href=(address) { b { (name::short(&key.id, 40)) } } " " small.from { (name::shown(&key.kind_in_words(), 50)) } }
+            td {
+                @if work.remove_time.is_none() { input type="checkbox" name=(field_name(key.kind())) value=(field_value(&key)) aria-label={ "Select " (key.id) }; }
+            }
+            td { a href=(address) { b { (name::short(&key.id, 40)) } } " " small.from { (name::shown(&origin, 120)) } }
             td.all { (recurring::state(work)) @if is_open { " " small.from { "a run is open" } } }
             td data-l="last run" {
                 @if let Some(run) = last {
@@ -228,7 +232,7 @@ fn nothing(view: &View, choice: Choice<'_>) -> Markup {
             "No schedules yet",
             html! {
                 p { "Schedules, cron workflows, job schedulers and cron functions appear here. To run the commands of a crontab:" }
-                (code_block("steadfast cron FILE"))
+                (code_block("steadfast cron FILE --classic"))
                 @if view.may(WRITE) { p { "Or " a href=(view.link(["new-schedule"])) { "create a schedule" } " that starts a workflow." } }
             },
         ),

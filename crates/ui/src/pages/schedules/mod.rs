@@ -3,6 +3,7 @@
 //! [`list`], [`work`], [`last_runs`] and [`change`] serve all four kinds. The other modules have what only a schedule has.
 
 mod change;
+mod crontabs;
 mod form;
 mod last_runs;
 mod list;
@@ -34,6 +35,8 @@ pub(crate) fn routes() -> Routes {
     Routes::new()
         .page("/namespaces/{namespace}/schedules", READ, list::list)
         .page("/namespaces/{namespace}/schedules/{id}", READ, page::show)
+        .page("/namespaces/{namespace}/crontabs", READ, crontabs::list)
+        .page("/namespaces/{namespace}/crontabs/{name}", READ, crontabs::show)
         .page("/namespaces/{namespace}/cron-workflows/{id}", READ, work::cron_workflow)
         .page("/namespaces/{namespace}/cron-functions/{id}", READ, work::cron_function)
         .page("/namespaces/{namespace}/job-queues/{name}/schedulers/{id}", READ, work::scheduler)
@@ -51,7 +54,11 @@ pub(crate) async fn describe(view: &View, id: &str) -> Result<DescribeScheduleRe
 
 async fn describe_work(view: &View, key: &RecurringKey) -> Result<RecurringWork, Failure> {
     let (namespace, key) = (view.namespace.clone(), Some(key.clone()));
-    Ok(view.call(DescribeRecurringWorkRequest { namespace, key }).await?.work.unwrap_or_default())
+    Ok(view
+        .call(DescribeRecurringWorkRequest { namespace, key, includes_removed: true })
+        .await?
+        .work
+        .unwrap_or_default())
 }
 
 /// How many runs the schedule may still start by itself.

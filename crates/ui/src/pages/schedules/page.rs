@@ -28,7 +28,9 @@ pub(super) async fn show(view: View, typed: Typed) -> Result<Response, Failure> 
     let id = view.part(3);
     let key = RecurringKey::new(RecurringKind::Schedule, &id);
     let mut described = match describe(&view, &id).await {
-        Err(failure) if failure.is_not_found() => return Ok(work::unknown(&view, &key).await),
+        Err(failure) if failure.is_not_found() => {
+            return work::read_and_show(&view, &key, Parts::default()).await;
+        }
         described => described?,
     };
     view.decode([&mut described as &mut dyn AnyMessage]).await;

@@ -70,7 +70,11 @@ fn origin(title: &str, address: &str, id: &str) -> Markup {
     html! { dt { (title) } dd { a href=(address) { (name::shown(id, 200)) } } }
 }
 
-async fn read_and_show(view: &View, key: &RecurringKey, parts: Parts) -> Result<Response, Failure> {
+pub(super) async fn read_and_show(
+    view: &View,
+    key: &RecurringKey,
+    parts: Parts,
+) -> Result<Response, Failure> {
     let work = match describe_work(view, key).await {
         Err(failure) if failure.is_not_found() => return Ok(unknown(view, key).await),
         work => work?,
@@ -78,7 +82,7 @@ async fn read_and_show(view: &View, key: &RecurringKey, parts: Parts) -> Result<
     Ok(show(view, key, &work, parts).await)
 }
 
-pub(super) async fn unknown(view: &View, key: &RecurringKey) -> Response {
+async fn unknown(view: &View, key: &RecurringKey) -> Response {
     let namespace = view.namespace.clone();
     let request = ListRecurringWorkRequest { namespace, kind: key.kind, ..Default::default() };
     let listed = view.call(request).await.unwrap_or_default().work;
@@ -108,7 +112,7 @@ pub(super) async fn show(
         div.flow id="head" data-live {
             div.row {
                 h1 { span.id { (key.id) } " " (copy(&key.id, "the id")) } " " (recurring::state(work))
-                span.row.end { (buttons(view, key, work)) (parts.buttons) }
+                @if work.remove_time.is_none() { span.row.end { (buttons(view, key, work)) (parts.buttons) } }
             }
             @if let Some(explanation) = explained { (answer(view, key, work, explanation)) }
             @if !work.warnings.is_empty() {
@@ -131,6 +135,7 @@ pub(super) async fn show(
         RecurringState::Failing => "Failing: ",
         RecurringState::Overdue => "Overdue: ",
         RecurringState::Paused => "Paused: ",
+        RecurringState::Removed => "Removed: ",
         RecurringState::Unspecified | RecurringState::Ok => "",
     };
     let title = format!("{state}{}, {}", key.id, key.kind().noun());
@@ -158,7 +163,7 @@ fn answer(
     mut explanation: Explanation,
 ) -> Markup {
     match explanation.reason() {
-        Reason::Unspecified | Reason::ScheduleWaits => {
+        Reason::Unspecified | Reason::ScheduleWaits | Reason::RecurringWorkRemoved => {
             return html! { p.soft { (text(view, explanation.sentence.as_ref())) } };
         }
         Reason::ScheduleMissedRuns => explanation.set_condition(Condition::Stuck),
@@ -193,12 +198,15 @@ fn backfill_of_missed(view: &View, key: &RecurringKey, work: &RecurringWork) -> 
 fn facts(view: &View, key: &RecurringKey, work: &RecurringWork) -> Markup {
     let grace = work.health.as_ref().and_then(|health| health.grace_period.as_ref());
     html! {
+        @if let Some(place) = &work.place {
+            dt { "Crontab" } dd { a href=(view.link(["crontabs", &place.crontab])) { (name::shown(&place.in_words(), 400)) } }
+        }
         dt { "When" } dd { (work.when) }
         dt { "Last success" } dd { (last_success(view, work)) }
         dt { "Grace period" }
         dd {
             @if grace.is_some() { (precise(span(grace))) } @else { "until the next due time" }
-            @if view.may(WRITE) { " · " a href=(action_address(view, key, "grace")) { "Set…" } }
+            @if view.may(WRITE) && work.remove_time.is_none() { " · " a href=(action_address(view, key, "grace")) { "Set…" } }
         }
         @if !work.note.is_empty() { dt { "Note" } dd { (name::shown(&work.note, 1000)) } }
     }

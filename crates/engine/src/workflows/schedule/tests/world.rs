@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use proto::steadfast::api::v1::{
-    ChangeRecurringWorkRequest, RecurringAction, RecurringWork, RunOutcome,
+    ChangeRecurringWorkRequest, RecurringAction, RecurringState, RecurringWork, RunOutcome,
 };
 use proto::temporal::api::common::v1::WorkflowType;
 use proto::temporal::api::enums::v1::{
@@ -359,7 +359,9 @@ impl World {
         assert_eq!((listed.state, &listed.health), (work.state, &work.health));
         let attention = row.attributes.iter().find(|(name, _)| name == schedule::ATTENTION_TIME);
         let Some((_, Value::Datetime(attention))) = attention else { panic!("{row:?}") };
-        assert_eq!(*attention <= now.0, work.state().is_problem());
+        let health = work.health.as_ref().filter(|_| work.state() == RecurringState::Ok);
+        let may_be_late = health.is_some_and(|it| crate::values::recurring::may_be_late(it, now));
+        assert_eq!(*attention <= now.0, work.state().is_problem() || may_be_late);
         work
     }
 

@@ -60,7 +60,7 @@ impl CronListing {
             note: pause.or(status.is_broken.then_some(BROKEN)).unwrap_or_default().to_owned(),
             ..RecurringWork::default()
         };
-        if !detail.has_times_for(state) {
+        if !detail.has_times_for(&work, now) {
             return work;
         }
         work.runs = runs::unpack(&self.log.runs, id);

@@ -113,7 +113,7 @@ impl CronStatus {
         if self.kept_due > 0 || self.pause_reason.is_some() {
             return None;
         }
-        recurring::skipped(cron, self.due, now.0, "another run was still open")
+        recurring::skipped(cron, self.due, now.0, recurring::STILL_OPEN)
     }
 
     pub(super) fn open_run(&self, id: &str, run_id: String, attempts: u32) -> RecurringRun {

@@ -364,7 +364,8 @@ impl State {
         self.core.status == WorkflowExecutionStatus::Paused
     }
 
-    pub(crate) fn has_cron(&self) -> bool {
+    /// Whether the run has a cron schedule.
+    pub fn has_cron(&self) -> bool {
         !self.core.start.attributes.cron_schedule.is_empty()
     }
 
