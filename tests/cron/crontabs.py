@@ -69,6 +69,18 @@ class Cron:
         path = f"/jobs/v1/{self.namespace}/{queue}/{operation}"
         return request("POST", path, arguments, address=self.server.http_address).json
 
+    def problems(self, reason):
+        """The present problems with this reason, each as its sentence in plain text."""
+        found = [it for it in self.rpc("ListProblems").get("problems", []) if it["reason"] == f"REASON_{reason}"]
+        return ["".join(span.get("text", span.get("code", "")) for span in it["sentence"]["spans"]) for it in found]
+
+    def crontabs(self):
+        return {it["name"]: it for it in self.rpc("ListCrontabs", includesRunners="true").get("crontabs", [])}
+
+    def errors(self):
+        """What the server's records say is wrong with the files."""
+        return " ".join(file.get("error", "") for it in self.crontabs().values() for file in it["files"]).strip()
+
     def ids(self):
         return sorted(entry.schedule_id for entry in self.client("ListSchedules", maximum_page_size=1000).schedules)
 

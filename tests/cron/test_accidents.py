@@ -25,7 +25,7 @@ def test_an_emptied_file_is_reported_until_its_lines_are_back(cron):
     runner.child.send_signal(signal.SIGHUP)
     eventually(lambda: "an emptied crontab" in str(cron.rpc("ListProblems")))
     cron.write(f"{RARELY} true\n")
-    eventually(lambda: "an emptied crontab" not in str(cron.job("crontabs", "get", ids=["reload-crontab"])))
+    eventually(lambda: not cron.errors())
 
 
 def test_a_file_that_was_emptied_without_a_runner_is_reported_also_after_the_next_start(cron):
@@ -35,12 +35,12 @@ def test_a_file_that_was_emptied_without_a_runner_is_reported_also_after_the_nex
     eventually(lambda: "an emptied crontab" in str(cron.rpc("ListProblems")))
     runner.terminate()
     cron.start(cron.write(""))
-    assert "an emptied crontab" in str(cron.job("crontabs", "get", ids=["reload-crontab"]))
+    assert "an emptied crontab" in cron.errors()
 
 
 def test_a_file_that_never_had_a_line_is_not_reported(cron):
     cron.start(cron.write("# Nothing yet.\n"))
-    assert "an emptied crontab" not in str(cron.job("crontabs", "get", ids=["reload-crontab"]))
+    assert not cron.errors()
 
 
 def test_a_job_that_an_update_has_renamed_fails_and_does_not_block_its_line(cron):
@@ -58,3 +58,24 @@ def test_a_crontab_can_be_retired_after_the_loss_of_the_roster(cron):
     cron.job("crontabs", "obliterate")
     assert [cron.cli("cron", path, "--retire", "--name", name).returncode for name in ("job", "jobs")] == [1, 0]
     eventually(lambda: not cron.ids())
+
+
+def test_a_deleted_file_is_reported_until_its_crontab_is_retired(cron):
+    path = cron.write(f"{RARELY} true\n")
+    runner = cron.start(path)
+    path.unlink()
+    runner.child.send_signal(signal.SIGHUP)
+    eventually(lambda: cron.problems("CRONTAB_BROKEN"))
+    runner.terminate()
+    assert "deleted or cannot be read" in cron.errors()
+    eventually(lambda: cron.cli("cron", path, "--retire").returncode == 0)
+    assert cron.crontabs() == {}
+    eventually(lambda: not cron.rpc("ListProblems").get("problems"))
+
+
+def test_the_record_takes_over_the_failed_job_of_an_earlier_runner(cron):
+    history = {"state": "failed", "error": "an emptied crontab"}
+    cron.job("crontabs", "add", id="reload-crontab", name="reload-crontab", history=history)
+    cron.start(cron.write(""))
+    assert "an emptied crontab" in cron.errors()
+    assert cron.job("crontabs", "describe")["counts"]["failed"] == 0

@@ -65,6 +65,11 @@ def test_the_error_has_the_cause_and_the_last_words(cron, end, error):
     assert cron.log(run) == ["one", "two", "three"]
 
 
+@pytest.mark.parametrize(("code", "outcome"), [(0, "SUCCEEDED"), (1, "SUCCEEDED"), (2, "FAILED")])
+def test_an_option_names_the_good_exit_codes(cron, code, outcome):
+    assert run_line(cron, f"exit {code}", "exit-codes=0,1")["outcome"] == f"RUN_OUTCOME_{outcome}"
+
+
 @pytest.mark.nightly
 def test_a_flood_of_output_is_cut_in_bounded_memory(cron):
     run = run_line(cron, "grep VmHWM /proc/$PPID/status; yes | head -c 100000000; grep VmHWM /proc/$PPID/status")

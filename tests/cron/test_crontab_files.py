@@ -28,7 +28,23 @@ def test_times_are_in_the_zone_of_the_machine_and_what_has_no_effect_is_named(tm
     assert done.returncode == 0
     assert "every day at 02:30" in done.stdout
     assert "Sun 2027-03-28 02:30:00 JST" in done.stdout
-    assert re.findall(r"warning: .*, line (\d): (\w+)", done.stderr) == [("1", "MAILTO"), ("2", "TZ"), ("4", "these")]
+    assert re.findall(r"warning: .*, line (\d): (\w+)", done.stderr) == [("2", "TZ"), ("4", "these")]
+
+
+def test_what_a_command_will_not_do_as_meant_is_named(tmp_path):
+    rows = [
+        "@daily test -x a && a",
+        "# steadfast: exit-codes=0,1",
+        "@daily flock -n lock a",
+        "@daily rm -r $CACHE/old $HOME/$TZ",
+        "# steadfast: env=*",
+        "@daily echo $TZ",
+        "@daily sleep $((RANDOM % 600))",
+        r"@daily date +\%F",
+    ]
+    done = check(tmp_path, "\n".join(rows).encode())
+    warnings = re.findall(r"warning: .*, line (\d): .*?(exit-codes=0,1|\$\w+|first %)", done.stderr)
+    assert (done.returncode, warnings) == (0, [("1", "exit-codes=0,1"), ("4", "$CACHE"), ("4", "$TZ"), ("7", "first %")])
 
 
 def test_a_shell_that_does_not_exist_is_named(tmp_path):

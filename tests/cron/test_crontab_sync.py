@@ -53,7 +53,7 @@ def test_a_bad_edit_is_reported_and_changes_nothing(cron):
     eventually(lambda: "line 2 is wrong" in str(cron.rpc("ListProblems")))
     assert cron.log(cron.run(line)) == ["one"]
     syncs_after(runner, lambda: cron.write(lines("echo two")))
-    assert cron.job("crontabs", "describe")["counts"]["failed"] == 0
+    assert not cron.errors()
 
 
 def test_a_file_that_is_cut_off_changes_nothing_also_after_a_restart(cron):
@@ -67,9 +67,9 @@ def test_a_file_that_is_cut_off_changes_nothing_also_after_a_restart(cron):
     runner = cron.start(path, wait=False)
     runner.wait_until(lambda: "only the unchanged lines run" in runner.log())
     assert cron.log(cron.run(ids[0]))[-1] == "kept"
-    assert (cron.ids(), cron.job("crontabs", "describe")["counts"]["failed"]) == (ids, 1)
+    assert (cron.ids(), "seems cut off" in cron.errors()) == (ids, True)
     syncs_after(runner, lambda: cron.write(whole))
-    assert (cron.ids(), cron.job("crontabs", "describe")["counts"]["failed"]) == (ids, 0)
+    assert (cron.ids(), cron.errors()) == (ids, "")
 
 
 def test_a_start_finds_a_last_line_that_is_cut_off(cron):

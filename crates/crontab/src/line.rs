@@ -8,21 +8,24 @@ use due_times::SpecError;
 use due_times::cron::Cron;
 
 use crate::digest::Digest;
-use crate::runner::Command;
+use crate::runner::{Command, MailRule};
+use crate::shell::Script;
 
 /// Stands for a program whose name cannot be told.
 pub(crate) const NO_PROGRAM: &str = "line";
-/// Programs that run another one: the letters of their flags without and with a value, and how many words follow the flags.
-const WRAPPERS: [(&str, &str, &str, usize); 8] = [
-    ("chronic", "ev", "", 0),
-    ("env", "i", "uC", 0),
-    ("exec", "", "", 0),
-    ("flock", "nsxeoF", "wE", 1),
-    ("ionice", "t", "cn", 0),
-    ("nice", "", "n", 0),
-    ("nohup", "", "", 0),
-    ("timeout", "v", "ks", 1),
-];
+/// A run that begins within this time is on time. A later one catches up.
+pub(crate) const ON_TIME: Duration = Duration::from_secs(60);
+
+/// How the lines of a file are read and run.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Mode {
+    /// A user follows the times, as in /etc/cron.d.
+    pub has_users: bool,
+    /// All is as in Debian's cron, unless an option says otherwise.
+    pub is_classic: bool,
+    /// The runner has the variables of a server.
+    pub is_in_server: bool,
+}
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Line {
@@ -41,6 +44,9 @@ pub(crate) struct Line {
     /// What the file has set above this line, in the order of the names.
     pub variables: Arc<Vec<(String, String)>>,
     pub options: Arc<Options>,
+    pub mode: Mode,
+    /// From cronie's `-n`.
+    pub mails_only_failures: bool,
 }
 
 impl Line {
@@ -66,44 +72,39 @@ impl Line {
             user: self.user.clone(),
             timeout: self.options.timeout,
             may_overlap: self.options.overlap == Overlap::Allow,
+            may_rerun: !self.options.forbids_rerun,
+            exit_codes: self.options.exit_codes.clone(),
+            inherits_all: self.options.inherits_all,
+            mode: self.mode,
+            mail: self.mail_rule(),
+            due_times: None,
         }
+    }
+
+    /// Without `MAILTO`, only cron's own behaviour is to mail.
+    fn mail_rule(&self) -> Option<MailRule> {
+        let rule = |recipients| MailRule { recipients, only_failures: self.mails_only_failures };
+        let Some((_, list)) = self.variables.iter().find(|(name, _)| name == "MAILTO") else {
+            return self.mode.is_classic.then(|| rule(Vec::new()));
+        };
+        let recipients = list.split([',', ';', ' ', '\t']).filter(|it| !it.is_empty());
+        Some(rule(recipients.map(str::to_owned).collect())).filter(|it| !it.recipients.is_empty())
     }
 
     pub(crate) fn command_digest(&self) -> Digest {
         Digest::of([&self.text, &self.input])
     }
 
-    /// The file name of the first program. Never an argument or the value of a variable, which may be secret.
+    /// The file name of the first program, for the marks of its schedule. Never an argument or the value of a variable, which may be secret.
     pub(crate) fn program(&self) -> &str {
         let words = self.after_cd().split([' ', '\t', ';', '>', '<', '|', '&']);
         next_program(&mut words.take_while(|word| is_plain(word))).unwrap_or(NO_PROGRAM)
     }
 
-    /// Its name for people: the chosen one, or that of the program behind any wrappers.
-    pub(crate) fn name(&self) -> &str {
-        self.options.name.as_deref().or_else(|| self.wrapped()).unwrap_or_else(|| self.program())
-    }
-
-    /// `None` at any doubt about which word is the program.
-    fn wrapped(&self) -> Option<&str> {
-        let first = self.after_cd().split([';', '>', '<', '|', '&']).next()?;
-        let mut words = first.split_whitespace().take_while(|word| is_plain(word)).peekable();
-        loop {
-            let program = next_program(&mut words)?;
-            let Some(&(_, bare, valued, operands)) = WRAPPERS.iter().find(|it| it.0 == program)
-            else {
-                return Some(program);
-            };
-            while let Some(flag) = words.next_if(|word| word.starts_with('-')) {
-                let rest = flag[1..].trim_start_matches(|letter| bare.contains(letter));
-                if !rest.is_empty() && rest.strip_prefix(|it| valued.contains(it))?.is_empty() {
-                    words.next();
-                }
-            }
-            for _ in 0..operands {
-                words.next();
-            }
-        }
+    /// Its name for people: the chosen one, or that of its work.
+    pub(crate) fn name(&self) -> String {
+        let chosen = self.options.name.clone();
+        chosen.or_else(|| Script::of(&self.text).name()).unwrap_or_else(|| NO_PROGRAM.to_owned())
     }
 
     fn after_cd(&self) -> &str {
@@ -142,6 +143,14 @@ pub(crate) struct Options {
     pub overlap: Overlap,
     /// The runner's variables that the command gets.
     pub env: Vec<String>,
+    /// From `env=*`.
+    pub inherits_all: bool,
+    /// How long after its time a run may begin. `None` if there is no limit.
+    pub catch_up: Option<Duration>,
+    /// A command that has lost its runner fails, and does not begin again.
+    pub forbids_rerun: bool,
+    /// Those of a success. Without any, that is 0.
+    pub exit_codes: Vec<u8>,
     /// All of these as the file spells them.
     pub written: BTreeMap<String, String>,
 }

@@ -79,7 +79,7 @@ impl Service {
         }
         let mut tasks = Tasks { host, running: JoinSet::new(), stops: Vec::new() };
         for line in loaded.lines.iter().filter(|line| line.is_for_start()) {
-            let name = line.name().to_owned();
+            let name = line.name();
             let (host, stop) = (Arc::clone(&tasks.host), tasks.new_stop());
             tasks.running.spawn(run_at_start(host, name, line.command(), stop));
         }

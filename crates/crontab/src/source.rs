@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use crate::digest::Digest;
 use crate::error::Error;
-use crate::line::Line;
+use crate::line::{Line, Mode};
 use crate::syntax::{self, Parsed, Remark};
-use crate::{runner, zone};
+use crate::{advice, runner, zone};
 
 const BYTES_MAX: u64 = 16 << 20;
 
@@ -17,8 +17,7 @@ const BYTES_MAX: u64 = 16 << 20;
 #[derive(Debug, Clone)]
 pub struct Source {
     pub path: PathBuf,
-    /// Whether a user follows the times, as in /etc/cron.d.
-    pub has_users: bool,
+    pub mode: Mode,
     /// The name of the crontab on the server, if a person has chosen it.
     pub name: Option<String>,
 }
@@ -34,6 +33,11 @@ pub(crate) struct Loaded {
 }
 
 impl Source {
+    /// Whether the crontab is that of one host, user and path, whatever its lines are.
+    pub(crate) fn belongs_to_its_place(&self) -> bool {
+        self.mode.is_classic && self.name.is_none()
+    }
+
     /// Refuses a file with any mistake, and logs the warnings of another one.
     pub(crate) fn load(&self) -> Result<Loaded, Error> {
         if fs::metadata(&self.path).is_ok_and(|found| !found.is_file()) {
@@ -55,7 +59,7 @@ impl Source {
     /// Also returns the machine's zone.
     pub(crate) fn parse(&self) -> Result<(Parsed, String), Error> {
         let unreadable = |cause| Error::Unreadable { path: self.path.clone(), cause };
-        let mut parsed = syntax::parse(&read(&self.path).map_err(unreadable)?, self.has_users);
+        let mut parsed = syntax::parse(&read(&self.path).map_err(unreadable)?, self.mode);
         let zone = zone::of_machine();
         if zone.is_none()
             && let Some(line) = parsed.lines.iter().find(|line| line.zone.is_none())
@@ -65,6 +69,7 @@ impl Source {
         }
         point_out_users(&mut parsed);
         point_out_shells(&mut parsed);
+        parsed.warnings.extend(advice::warnings(&parsed.lines));
         parsed.errors.sort_by_key(|error| error.line);
         Ok((parsed, zone.unwrap_or_else(|| "UTC".to_owned())))
     }

@@ -74,7 +74,7 @@ impl Watcher {
             old.ends_with(b"\n") && trimmed.starts_with(last) && !lines.contains(&trimmed)
         };
         let former = || self.accepted.split_inclusive(|byte| *byte == b'\n');
-        let parse = |text: &[u8]| syntax::parse(text, self.source.has_users);
+        let parse = |text: &[u8]| syntax::parse(text, self.source.mode);
         let is_new = !former().any(|old| old.trim_ascii() == last);
         if former().any(was_longer)
             || (is_new && sync::is_cut_edit(parse(&self.accepted), parse(text)))

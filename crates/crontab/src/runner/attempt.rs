@@ -5,15 +5,17 @@ use std::time::Duration;
 
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    Complete, Fail, Job, JobId, Log, Postpone, Refusal, Release, outcome,
+    Complete, Fail, Get, Job, JobId, Log, Postpone, Refusal, Release, outcome,
 };
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::catch_up::await_earlier_runs;
 use super::command::{Command, Stop};
 use super::link::LineState;
 use super::lock::{LOCK, Lock};
+use super::mail::Mail;
 use super::output::{Output, own_line};
 use super::pid_file::{AttemptId, LockedFile, PidFile, Record};
 use super::process::{End, Process};
@@ -22,12 +24,15 @@ use super::worker::Worker;
 
 pub(super) const STOPPED: &str = "the runner stops";
 const LOCK_LOST: &str = "the runner has lost the job's lock";
+const RUNNER_LOST: &str = "the run has lost its runner, and is not repeated because of rerun=no";
 /// A job that cannot run here comes again, perhaps to another machine. Each pause is a second longer, up to this.
 const POSTPONE_SECONDS_MAX: u32 = 30;
 /// After this many starts, the job of a dead runner is left to stall, which the server counts. Its command may kill the runner.
 const FREE_STARTS: u32 = 10;
 /// How long a runner that stops waits for the server to take the rest of a log, and then the report.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same for a mail. The server gives its SMTP server 20 seconds.
+const MAIL_STOP_TIMEOUT: Duration = Duration::from_secs(25);
 const LOG_EVERY: Duration = Duration::from_millis(200);
 /// An entry of the log takes no further line at this size. The server stores a row for each entry.
 const ENTRY_BYTES: usize = 8000;
@@ -47,7 +52,7 @@ pub(super) async fn run(worker: Arc<Worker>, job: Job, lock: Lock) {
         Ok(turn) => attempt.carry_out(turn).await,
         Err(report) => {
             drop(attempt);
-            with_stop_timeout(&worker, worker.reports.send(*report)).await;
+            with_stop_timeout(&worker, STOP_TIMEOUT, worker.reports.send(*report)).await;
         }
     }
 }
@@ -57,7 +62,11 @@ pub(super) async fn recover(worker: Arc<Worker>, file: PidFile) {
     if let Some(record) = file.abandoned().await
         && (record.end.is_some() || record.starts <= FREE_STARTS)
     {
-        let end = record.end.unwrap_or(End::Interrupted(STOPPED.to_owned()));
+        send_mail(&worker, &file, &record).await;
+        let end = record.end.unwrap_or_else(|| match record.forbids_rerun {
+            true => End::Failed(RUNNER_LOST.to_owned()),
+            false => End::Interrupted(STOPPED.to_owned()),
+        });
         report(&worker, &file, &record.attempt.job, record.token, end).await;
     }
 }
@@ -79,7 +88,12 @@ struct Turn {
 impl Attempt<'_> {
     /// The error is the report about a job that does not run here now.
     async fn await_turn(&self) -> Result<Turn, Box<Kind>> {
-        let (worker, job, began) = (self.worker, self.job, Instant::now());
+        let (worker, job) = (self.worker, self.job);
+        await_earlier_runs(worker, job, |id| {
+            self.note(&format!("the run catches up after {id}, which was due earlier"))
+        })
+        .await;
+        let began = Instant::now();
         loop {
             self.lock.settled().await;
             let command = worker.commands.borrow().get(&job.name).cloned();
@@ -129,46 +143,78 @@ impl Attempt<'_> {
         }
         let (id, token) = (self.job.id.clone(), Some(self.lock.token()));
         if self.job.attempts_started == 1 {
-            let line = own_line(&format!("the run waits, because {reason}"));
-            drop(self.worker.logs.send(Kind::Log(Log { id: id.clone(), line, keep: 0 })));
+            self.note(&format!("the run waits, because {reason}"));
         }
         let delay_ms = 1000 * u64::from(self.job.attempts_started.min(POSTPONE_SECONDS_MAX));
         Kind::Postpone(Postpone { id, token, delay_ms })
     }
 
+    fn note(&self, text: &str) {
+        drop(self.worker.logs.send(Kind::Log(Log {
+            id: self.job.id.clone(),
+            line: own_line(text),
+            keep: 0,
+        })));
+    }
+
     async fn carry_out(self, Turn { command, place, file, locked }: Turn) {
         let (worker, job) = (self.worker, self.job);
         let mut log = JoinSet::new();
-        let end = if let Some(end) = locked.unreported_end(job) {
-            locked.renew(self.lock.token());
-            end
+        let ended = if let Some(record) = locked.unreported(job) {
+            locked.write(&Record { token: self.lock.token(), ..record.clone() });
+            Ok(record)
+        } else if !command.may_rerun && self.has_stalled().await {
+            drop(locked);
+            Err(RUNNER_LOST.to_owned())
         } else {
-            let (began, (output, lines)) = (Instant::now(), Output::new());
+            let (output, lines) = Output::new(command.mail.is_some());
             log.spawn(send_log(Arc::clone(worker), job.id.clone(), job.name.clone(), lines));
-            let end = self.run_command(command, &file, locked, output).await;
-            end.print(&job.name, began.elapsed());
-            end
+            self.run_command(command, &file, locked, output).await
         };
         drop(place);
         // Whoever sees the end of a run finds its whole log.
-        with_stop_timeout(worker, log.join_next()).await;
+        with_stop_timeout(worker, STOP_TIMEOUT, log.join_next()).await;
+        let end = match ended {
+            Ok(record) => {
+                send_mail(worker, &file, &record).await;
+                record.end.unwrap_or(End::Interrupted(STOPPED.to_owned()))
+            }
+            Err(error) => {
+                tracing::warn!("{}: {error}", job.name);
+                End::Failed(error)
+            }
+        };
         let token = self.lock.token();
         drop(self);
         report(worker, &file, &job.id, token, end).await;
     }
 
+    /// Whether this attempt has lost a runner before. The count of stalls includes those of earlier attempts.
+    async fn has_stalled(&self) -> bool {
+        if self.job.stalled_count == 0 || self.job.attempts_made == 0 {
+            return self.job.stalled_count > 0;
+        }
+        let get = Get { ids: vec![self.job.id.clone()], ..Get::default() };
+        let Some(outcome::Kind::Jobs(mut found)) =
+            self.worker.link.another().call(Kind::Get(get)).await
+        else {
+            return true;
+        };
+        let last = found.jobs.pop().and_then(|job| job.failures?.attempts.pop());
+        last.is_some_and(|attempt| attempt.error.is_none())
+    }
+
+    /// Returns the record with its end. The error says why the command has not begun.
     async fn run_command(
         &self,
         command: Command,
         file: &PidFile,
         locked: LockedFile,
-        output: Output,
-    ) -> End {
-        let (worker, job) = (self.worker, self.job);
-        let process = match Process::prepare(Arc::clone(&worker.host), command).await {
-            Ok(process) => process,
-            Err(error) => return End::Failed(error.to_string()),
-        };
+        mut output: Output,
+    ) -> Result<Record, String> {
+        let (worker, job, began) = (self.worker, self.job, Instant::now());
+        let prepared = Process::prepare(Arc::clone(&worker.host), command.clone()).await;
+        let process = prepared.map_err(|error| error.to_string())?;
         let record = Record {
             attempt: AttemptId::of(job),
             token: self.lock.token(),
@@ -177,6 +223,8 @@ impl Attempt<'_> {
             leader: Identity::of(process.session.0),
             starts: job.attempts_started,
             end: None,
+            mail: None,
+            forbids_rerun: !command.may_rerun,
         };
         locked.write(&record);
         if job.attempts_made > 0 || job.stalled_count > 0 {
@@ -187,15 +235,38 @@ impl Attempt<'_> {
             self.lock.lost().await;
             LOCK_LOST
         };
-        let end = process.run(output, interrupted).await;
-        file.update(&Record { end: Some(end.clone()), token: self.lock.token(), ..record }).await;
-        end
+        let end = process.run(&mut output, interrupted).await;
+        end.print(&job.name, began.elapsed());
+        let mail = output.into_copy().and_then(|copy| Mail::of(&command, &job.name, &end, copy));
+        let ended = Record { end: Some(end), mail, token: self.lock.token(), ..record };
+        file.update(&ended).await;
+        Ok(ended)
+    }
+}
+
+/// It precedes the report of the end, so a runner that dies in between leaves both to the next one.
+async fn send_mail(worker: &Worker, file: &PidFile, record: &Record) {
+    let (Some(mail), id) = (record.mail.clone(), &record.attempt.job) else { return };
+    let Some(sent) =
+        with_stop_timeout(worker, MAIL_STOP_TIMEOUT, mail.send(&worker.link, id)).await
+    else {
+        return tracing::warn!(
+            "the output of {id} is not mailed, because the server does not answer"
+        );
+    };
+    file.update(&Record { mail: None, ..record.clone() }).await;
+    if let Err(error) = sent {
+        let note = format!("the output is not mailed, because {error}");
+        tracing::warn!("{id}: {note}");
+        with_stop_timeout(worker, STOP_TIMEOUT, append_to_log(worker, id, own_line(&note))).await;
     }
 }
 
 /// Unless the server accepts the end, the file keeps it for the next runner on this machine that gets the job.
 async fn report(worker: &Worker, file: &PidFile, id: &str, token: String, end: End) {
-    let answer = with_stop_timeout(worker, worker.reports.send(report_of(end, id, &token))).await;
+    let answer =
+        with_stop_timeout(worker, STOP_TIMEOUT, worker.reports.send(report_of(end, id, &token)))
+            .await;
     let outcome = answer.and_then(|answer| answer.ok()?.outcome);
     if outcome.is_some_and(|outcome| !matches!(outcome, outcome::Kind::Refusal(_))) {
         file.remove(&token).await;
@@ -254,9 +325,13 @@ async fn append_to_log(worker: &Worker, id: &str, line: String) -> Result<(), Re
 }
 
 /// Waits without a limit, unless the runner stops.
-async fn with_stop_timeout<T>(worker: &Worker, work: impl Future<Output = T>) -> Option<T> {
+async fn with_stop_timeout<T>(
+    worker: &Worker,
+    limit: Duration,
+    work: impl Future<Output = T>,
+) -> Option<T> {
     tokio::select! {
         done = work => Some(done),
-        () = async { Stop::AfterCommands.asked(&worker.stop).await; sleep(STOP_TIMEOUT).await } => None,
+        () = async { Stop::AfterCommands.asked(&worker.stop).await; sleep(limit).await } => None,
     }
 }

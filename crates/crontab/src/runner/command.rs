@@ -5,10 +5,13 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use due_times::cron::Cron;
 use tokio::sync::watch;
 
+use crate::line::Mode;
+
 /// What one line runs. All of it comes from this machine.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Command {
     /// For `$SHELL -c`.
     pub text: String,
@@ -19,6 +22,33 @@ pub(crate) struct Command {
     /// For each attempt.
     pub timeout: Option<Duration>,
     pub may_overlap: bool,
+    /// Whether it begins again if it has lost its runner.
+    pub may_rerun: bool,
+    /// Those of a success. Without any, that is 0.
+    pub exit_codes: Vec<u8>,
+    /// It gets the runner's variables.
+    pub inherits_all: bool,
+    pub mode: Mode,
+    pub mail: Option<MailRule>,
+    /// `None` for `@reboot`.
+    pub due_times: Option<Arc<DueTimes>>,
+}
+
+/// Who gets the output of a line.
+#[derive(Clone, Debug)]
+pub(crate) struct MailRule {
+    /// Without any, that is the user of the command.
+    pub recipients: Vec<String>,
+    pub only_failures: bool,
+}
+
+/// What decides on the order in which lines catch up.
+#[derive(Debug)]
+pub(crate) struct DueTimes {
+    pub cron: Cron,
+    pub jitter: Duration,
+    /// The line's place in the file.
+    pub number: usize,
 }
 
 /// By the names of their jobs.

@@ -17,9 +17,9 @@ use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use super::command::Error;
-use super::session::{Identity, KILL_AFTER, Session, all_pids};
+use super::session::{Identity, KILL_AFTER, Session};
+use crate::environment::SHELL;
 
-pub(super) const SHELL: &str = "/bin/sh";
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// A command needs up to five while it starts.
 const OPEN_FILES: u64 = 8192;
@@ -83,7 +83,7 @@ impl Host {
         children.tell(id);
     }
 
-    /// Replaces a watchdog that was killed. The first process of a container also inherits all orphans, and must reap them.
+    /// Replaces a watchdog that was killed.
     pub(super) async fn supervise_children(self: Arc<Self>) {
         loop {
             sleep(SUPERVISE_EVERY).await;
@@ -92,11 +92,6 @@ impl Host {
                 match Children::watched(&self.shells, children.sessions.clone()) {
                     Ok(new) => *children = new,
                     Err(error) => tracing::warn!("the watchdog cannot be started again: {error}"),
-                }
-            }
-            if self.runner.pid == 1 {
-                for pid in all_pids().into_iter().filter(|pid| !children.sessions.contains(pid)) {
-                    let _ = reap(pid);
                 }
             }
         }

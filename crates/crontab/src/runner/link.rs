@@ -27,8 +27,8 @@ const BATCH_BYTES: usize = 256 << 10;
 
 /// A session with one open call at a time.
 pub(super) struct Link {
-    server: Server,
-    queue: String,
+    pub server: Server,
+    pub queue: String,
     session: String,
     /// That of the last operation.
     number: u64,
@@ -115,7 +115,7 @@ impl Link {
             Some(Kind::Take(_)) => {
                 server.call(PollJobsRequest { namespace, batch: Some(batch) }).await
             }
-            Some(Kind::Attend(_) | Kind::Clients(_)) => {
+            Some(Kind::Attend(_) | Kind::Clients(_) | Kind::Get(_) | Kind::List(_)) => {
                 server.call(ReadJobsRequest { namespace, batch: Some(batch) }).await
             }
             Some(Kind::Terminate(_)) => {

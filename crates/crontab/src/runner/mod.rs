@@ -2,15 +2,17 @@
 //! reaches a command.
 //!
 //! - Towards the server: `attempt` has the steps for one job, `lock` keeps the job, `worker` has what attempts share, and `link`
-//!   sends their operations in batches.
+//!   sends their operations in batches. `catch_up` puts late runs in order, and `mail` hands output to the server.
 //! - On the machine: `process` runs a command as its `user`, `output` makes a log of what it prints, and `session` ends all
 //!   of its processes. If the runner is killed, the watchdog of `host` does that. A `pid_file` tells other runners of the command.
 
 mod attempt;
+mod catch_up;
 mod command;
 mod host;
 mod link;
 mod lock;
+mod mail;
 mod output;
 mod pid_file;
 mod process;
@@ -29,7 +31,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
-pub(crate) use self::command::{Command, Commands};
+pub(crate) use self::command::{Command, Commands, DueTimes, MailRule};
 pub use self::command::{Error, Stop};
 pub use self::host::Host;
 pub(crate) use self::host::PATH;
@@ -38,7 +40,7 @@ use self::lock::{GRACE, LOCK, Lock};
 use self::output::Output;
 use self::pid_file::AttemptId;
 use self::process::Process;
-pub(crate) use self::user::{check_user, is_user};
+pub(crate) use self::user::{check_user, is_user, own_user};
 use self::worker::Worker;
 use crate::server::Server;
 
@@ -166,7 +168,7 @@ pub(crate) async fn run_at_start(
         Ok(process) => process,
         Err(error) => return tracing::warn!("{name}: {error}"),
     };
-    let (output, mut lines) = Output::new();
+    let (mut output, mut lines) = Output::new(false);
     let stopped = async {
         Stop::AfterCommands.asked(&stop).await;
         attempt::STOPPED
@@ -178,6 +180,8 @@ pub(crate) async fn run_at_start(
     };
     let began = Instant::now();
     tracing::info!("{name}: started");
-    let (end, ()) = tokio::join!(process.run(output, stopped), print);
+    // The lines end when the output is dropped.
+    let run = async move { process.run(&mut output, stopped).await };
+    let (end, ()) = tokio::join!(run, print);
     end.print(&name, began.elapsed());
 }

@@ -23,18 +23,33 @@ pub(super) struct Output {
     unsent: Vec<u8>,
     dropped_bytes: u64,
     last_lines: VecDeque<String>,
+    /// What the log has got, if that may be mailed.
+    copy: Option<String>,
 }
 
 impl Output {
-    pub(super) fn new() -> (Self, mpsc::UnboundedReceiver<String>) {
+    pub(super) fn new(keeps_copy: bool) -> (Self, mpsc::UnboundedReceiver<String>) {
         let (log, lines) = mpsc::unbounded_channel();
         let (unsent, last_lines) = Default::default();
-        (Self { log, sent_bytes: 0, sent_lines: 0, unsent, dropped_bytes: 0, last_lines }, lines)
+        let copy = keeps_copy.then(String::new);
+        (
+            Self { log, sent_bytes: 0, sent_lines: 0, unsent, dropped_bytes: 0, last_lines, copy },
+            lines,
+        )
     }
 
-    /// Adds a line of the runner's own.
-    pub(super) fn note(&self, text: &str) {
-        let _ = self.log.send(own_line(text));
+    /// Adds a line of the runner's own. That alone causes no mail.
+    pub(super) fn note(&mut self, text: &str) {
+        let line = own_line(text);
+        if let Some(copy) = self.copy.as_mut().filter(|copy| !copy.is_empty()) {
+            copy.extend([&line, "\n"]);
+        }
+        let _ = self.log.send(line);
+    }
+
+    /// `None` if the command has printed nothing.
+    pub(super) fn into_copy(self) -> Option<String> {
+        self.copy.filter(|copy| !copy.is_empty())
     }
 
     pub(super) fn push(&mut self, bytes: &[u8]) {
@@ -76,7 +91,9 @@ impl Output {
             self.note(&format!("{} of output left out", text::size(self.dropped_bytes)));
         }
         lines.into_iter().for_each(|line| self.send(text_of(line)));
-        let words = self.last_lines.make_contiguous().join(" | ").replace(char::is_control, " ");
+        let plain = text::log::plain(self.last_lines.make_contiguous());
+        let lines = plain.lines().map(str::trim).filter(|line| !line.is_empty());
+        let words = Vec::from_iter(lines).join(" | ").replace(char::is_control, " ");
         match words.char_indices().nth_back(LAST_WORDS_CHARS - 1) {
             Some((start @ 1.., _)) => format!("…{}", &words[start..]),
             _ => words,
@@ -101,6 +118,9 @@ impl Output {
         }
         if self.last_lines.len() > LAST_WORDS_LINES {
             self.last_lines.pop_front();
+        }
+        if let Some(copy) = &mut self.copy {
+            copy.extend([&line, "\n"]);
         }
         let _ = self.log.send(line);
     }
@@ -128,7 +148,7 @@ mod tests {
 
     /// The lines and the last words, if the bytes come in parts of this size.
     fn log_of(bytes: &[u8], part: usize) -> (Vec<String>, String) {
-        let (mut output, mut lines) = Output::new();
+        let (mut output, mut lines) = Output::new(false);
         for part in bytes.chunks(part) {
             output.push(part);
             assert!(output.unsent.len() <= 4 * TAIL_BYTES);
@@ -144,6 +164,11 @@ mod tests {
             assert_eq!(lines, ["first", "grö", "", "\u{FFFD}\u{FFFD}", "no\tend"]);
             assert_eq!(words, "grö | \u{FFFD}\u{FFFD} | no end");
         }
+    }
+
+    #[test]
+    fn the_last_words_have_no_colours() {
+        assert_eq!(log_of(b"\x1b[31mred\x1b[0m\n\x1b[0m\n", 100).1, "red");
     }
 
     #[test]

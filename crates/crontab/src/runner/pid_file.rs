@@ -15,6 +15,7 @@ use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
+use super::mail::Mail;
 use super::process::End;
 use super::session::{Identity, PID_SPACE, POLL_EVERY, Session};
 
@@ -43,6 +44,11 @@ pub(super) struct Record {
     /// How often runners have taken the job.
     pub starts: u32,
     pub end: Option<End>,
+    /// The output, from the end of the command until the server has taken it.
+    #[serde(default)]
+    pub mail: Option<Mail>,
+    #[serde(default)]
+    pub forbids_rerun: bool,
 }
 
 /// Those of one crontab.
@@ -194,16 +200,10 @@ impl LockedFile {
         true
     }
 
-    /// How the command has ended, if it has run for this very attempt.
-    pub(super) fn unreported_end(&self, job: &Job) -> Option<End> {
+    /// The record of a command that has ended, if it has run for this very attempt.
+    pub(super) fn unreported(&self, job: &Job) -> Option<Record> {
         let is_same = |it: &&Record| it.attempt == AttemptId::of(job) && job.attempts_started > 1;
-        self.record.as_ref().filter(is_same)?.end.clone()
-    }
-
-    pub(super) fn renew(self, token: String) {
-        if let Some(record) = self.record.clone() {
-            self.write(&Record { token, ..record });
-        }
+        self.record.as_ref().filter(is_same).filter(|it| it.end.is_some()).cloned()
     }
 
     pub(super) fn write(mut self, record: &Record) {

@@ -37,9 +37,10 @@ pub(super) enum End {
 }
 
 impl End {
-    fn of(status: WaitStatus) -> Self {
+    fn of(status: WaitStatus, command: &Command) -> Self {
+        let good = if command.exit_codes.is_empty() { &[0][..] } else { &command.exit_codes };
         match status.exit_status() {
-            Some(0) => Self::Succeeded,
+            Some(code) if good.iter().any(|it| i32::from(*it) == code) => Self::Succeeded,
             // The shell's own message is often sent to /dev/null.
             Some(126) => Self::Failed("exit code 126 (not executable)".to_owned()),
             Some(127) => Self::Failed("exit code 127 (command not found)".to_owned()),
@@ -105,7 +106,7 @@ impl Process {
     /// `interrupted` gives a reason to end the command.
     pub(super) async fn run(
         self,
-        mut output: Output,
+        output: &mut Output,
         interrupted: impl Future<Output = &'static str>,
     ) -> End {
         let Self { session, host, command, mut input, mut printed, exits } = self;
@@ -117,7 +118,7 @@ impl Process {
             std::future::pending().await
         };
         let mut end = tokio::select! {
-            end = supervise(session, exits, command.timeout, interrupted) => end,
+            end = supervise(session, exits, &command, interrupted) => end,
             never = exchange => never,
         };
         host.forget(session);
@@ -156,30 +157,30 @@ fn discard_rest(host: &Host, printed: pipe::Receiver) -> io::Result<()> {
 async fn supervise(
     session: Session,
     mut exits: Signal,
-    limit: Option<Duration>,
+    command: &Command,
     interrupted: impl Future<Output = &'static str>,
 ) -> End {
-    let limit = limit.unwrap_or(Duration::MAX);
+    let limit = command.timeout.unwrap_or(Duration::MAX);
     let end = tokio::select! {
         biased;
-        end = exit(session, &mut exits) => return end,
+        end = exit(session, &mut exits, command) => return end,
         why = interrupted => End::Interrupted(why.to_owned()),
         () = sleep(limit) => End::TimedOut(format!("timed out after {}", precise(limit))),
     };
     // A runner that was frozen may see its timers before the signal.
     if let Ok(Some(status)) = reap(session.0) {
-        return End::of(status);
+        return End::of(status, command);
     }
     // Until the leader is reaped, no other session can get its id.
     session.end().await;
-    exit(session, &mut exits).await;
+    exit(session, &mut exits, command).await;
     end
 }
 
-async fn exit(session: Session, exits: &mut Signal) -> End {
+async fn exit(session: Session, exits: &mut Signal, command: &Command) -> End {
     loop {
         match reap(session.0) {
-            Ok(Some(status)) => return End::of(status),
+            Ok(Some(status)) => return End::of(status, command),
             Ok(None) => exits.recv().await,
             Err(error) => return End::Failed(format!("the exit code is unknown: {error}")),
         };

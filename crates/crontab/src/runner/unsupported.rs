@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-pub(crate) use self::command::{Command, Commands};
+pub(crate) use self::command::{Command, Commands, DueTimes, MailRule};
 pub use self::command::{Error, Stop};
 use crate::server::Server;
 
@@ -45,6 +45,10 @@ pub(crate) async fn run_at_start(host: Arc<Host>, _: String, _: Command, _: watc
 
 pub(crate) fn check_user(_name: &str) -> Result<(), Error> {
     Err(Error::Windows)
+}
+
+pub(crate) fn own_user() -> String {
+    whoami::username().unwrap_or_default()
 }
 
 pub(crate) fn is_user(name: &str) -> bool {

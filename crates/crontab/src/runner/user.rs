@@ -1,12 +1,11 @@
-//! The user that a command runs as, and the variables that cron gives it.
+//! The user that a command runs as.
 
-use std::collections::BTreeMap;
 use std::io;
 
 use nix::unistd::{User, geteuid};
 
 use super::command::{Command, Error};
-use super::host::{PATH, SHELL};
+use crate::environment;
 
 /// Whether this process can run commands as that user.
 pub(crate) fn check_user(name: &str) -> Result<(), Error> {
@@ -15,6 +14,10 @@ pub(crate) fn check_user(name: &str) -> Result<(), Error> {
 
 pub(crate) fn is_user(name: &str) -> bool {
     matches!(User::from_name(name), Ok(Some(_)))
+}
+
+pub(crate) fn own_user() -> String {
+    Account::own().name
 }
 
 pub(super) struct Account {
@@ -54,13 +57,9 @@ impl Account {
         Self { name, home, other: (user.uid != geteuid()).then_some(user) }
     }
 
-    /// As `NAME=value`. By crontab(5), a file cannot change `LOGNAME`.
+    /// As `NAME=value`.
     pub(super) fn variables(&self, command: &Command) -> Vec<String> {
-        let (name, home) = (&*self.name, &*self.home);
-        let mut all =
-            BTreeMap::from([("SHELL", SHELL), ("PATH", PATH), ("HOME", home), ("USER", name)]);
-        all.extend(command.variables.iter().map(|(name, value)| (&**name, &**value)));
-        all.insert("LOGNAME", name);
+        let all = environment::of(command, &self.name, &self.home);
         all.iter().map(|(name, value)| format!("{name}={value}")).collect()
     }
 

@@ -11,6 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::catch_up::Backlog;
 use super::command::{Command, Commands, Stop};
 use super::host::Host;
 use super::link::{Batcher, Link};
@@ -33,6 +34,7 @@ pub(super) struct Worker {
     pub reports: Batcher,
     pub logs: Batcher,
     pub started_at: Instant,
+    pub backlog: Backlog,
     /// The same for all runners that see each other's commands.
     machine: String,
     is_alone: AtomicBool,
@@ -61,6 +63,7 @@ impl Worker {
             reports: Batcher::start(link.another(), background),
             logs: Batcher::start(link.another(), background),
             started_at: Instant::now(),
+            backlog: Backlog::default(),
             is_alone: AtomicBool::new(true),
             places: Mutex::default(),
         });

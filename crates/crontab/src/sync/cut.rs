@@ -81,7 +81,7 @@ mod tests {
     use crate::sync::plan::tests::{content, stored};
 
     fn parsed(text: &str) -> Parsed {
-        crate::syntax::parse(text.replace(';', "\n").as_bytes(), false)
+        crate::syntax::parse(text.replace(';', "\n").as_bytes(), crate::Mode::default())
     }
 
     fn is_cut_at_start(old: &str, new: &str) -> bool {

@@ -2,15 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
 use super::cut::Ending;
+use super::place::name_part;
 use super::plan::Likeness;
 use crate::digest::Digest;
 
 /// How many earlier versions a crontab remembers, and how many files without a runner.
 const REMEMBERED_MAX: usize = 20;
+/// It leaves room for a number in the 100 characters of a name.
+const BASE_CHARS_MAX: usize = 90;
 
 /// The crontabs of a namespace, by name.
 pub(super) type Crontabs = BTreeMap<String, Crontab>;
@@ -27,8 +31,9 @@ pub(super) struct Crontab {
     pub earlier: Vec<Digest>,
     /// For lines without `CRON_TZ`.
     pub zone: String,
+    /// `--name` or `--classic` says which files it has, so no file joins it by its content.
     pub is_named: bool,
-    /// The crontab that its first file has left.
+    /// The crontab that its first file has left, or whose `--name` that file has.
     pub origin: Option<String>,
     /// Grows after each change of its schedules, so that the other runners read them again.
     pub changes: u64,
@@ -36,8 +41,16 @@ pub(super) struct Crontab {
     pub ending: Option<Ending>,
 }
 
+impl Crontab {
+    /// Whether its files have the `--name` `chosen`, given its own name.
+    fn has_name(&self, own: &str, chosen: &str) -> bool {
+        own == chosen || (self.is_named && self.origin.as_deref() == Some(chosen))
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct File {
+    /// `USER@HOST` if the crontab belongs to this place.
     pub host: String,
     pub path: String,
     pub version: Digest,
@@ -65,6 +78,8 @@ pub(super) struct Candidate<'a> {
     pub is_empty: bool,
     /// From `--name`.
     pub name: Option<&'a str>,
+    /// From `--classic` without `--name`.
+    pub belongs_to_its_place: bool,
     /// The name for a new crontab.
     pub stem: &'a str,
     /// The crontab that this runner has had so far.
@@ -106,11 +121,15 @@ impl Candidate<'_> {
         let (name, entry) = match (self.home(all), self.name, self.former(all)) {
             (Some(home), ..) if self.is_edited => (home, Entry::Edit),
             (Some(home), ..) => (home, Entry::Copy),
+            (None, ..) if self.belongs_to_its_place => self.by_place(all)?,
             (None, Some(name), former) => self.by_name(all, name, former)?,
             (None, None, Some(former)) => self.after_edit(all, former)?,
             (None, None, None) => self.as_newcomer(all)?,
         };
-        let new = || Crontab { is_named: self.name.is_some(), ..Crontab::default() };
+        let new = || Crontab {
+            is_named: self.name.is_some() || self.belongs_to_its_place,
+            ..Crontab::default()
+        };
         self.enter(all.entry(name.clone()).or_insert_with(new), entry);
         Ok(name)
     }
@@ -149,7 +168,7 @@ impl Candidate<'_> {
     /// The crontab that has the file as it is.
     fn home(&self, all: &Crontabs) -> Option<String> {
         self.find(all, |name, it| {
-            self.name.is_none_or(|chosen| chosen == name) && it.files.contains(self.file)
+            self.name.is_none_or(|chosen| it.has_name(name, chosen)) && it.files.contains(self.file)
         })
     }
 
@@ -165,7 +184,110 @@ impl Candidate<'_> {
         self.find(all, |_, it| !self.is_empty && !it.is_named && it.version == self.file.version)
     }
 
-    fn by_name(&self, all: &mut Crontabs, name: &str, former: Option<String>) -> Decided {
+    /// The file keeps the crontab that it had without `--classic`, unless other files have that too.
+    fn by_place(&self, all: &mut Crontabs) -> Decided {
+        if let Some(own) = self.find(all, |_, it| it.files.iter().any(|file| file.is_at(self.file)))
+        {
+            return Ok((own, Entry::Edit));
+        }
+        let (user, host) = self.file.host.rsplit_once('@').unwrap_or_default();
+        let was_own = |file: &File| file.host == host && file.path == self.file.path;
+        let former = self.find(all, |_, it| !it.is_named && it.files.iter().any(was_own));
+        let new = match self.last.filter(|last| !all.contains_key(*last)) {
+            Some(lost) => lost.to_owned(),
+            None => self.unused_name(all, self.stem, &[host, user])?,
+        };
+        let Some((name, crontab)) =
+            former.and_then(|name| Some((name.clone(), all.get_mut(&name)?)))
+        else {
+            return Ok((new, Entry::Successor));
+        };
+        // A runner that goes on is that of another user.
+        match crontab.files.iter().any(|file| was_own(file) && self.runs(file)) {
+            true if !self.has_waited => return Err(Undecided::MayReplace(name)),
+            true => {}
+            false if crontab.files.iter().all(was_own) => {
+                (crontab.is_named, crontab.origin) = (true, None);
+                return Ok((name, Entry::Successor));
+            }
+            false => crontab.files.retain(|file| !was_own(file)),
+        }
+        Ok((new, Entry::Successor))
+    }
+
+    /// `base`, with as many of the `parts` and then with as high a number as it takes to be free.
+    fn unused_name(&self, all: &Crontabs, base: &str, parts: &[&str]) -> Result<String, Undecided> {
+        let mut parts = parts.iter().map(|part| name_part(part));
+        let (mut base, mut count) = (base.to_owned(), 1);
+        let mut name = base.clone();
+        while all.contains_key(&name) || self.like(&name)?.schedules > 0 {
+            match parts.next() {
+                Some(part) => {
+                    base = format!("{base}-{part}").chars().take(BASE_CHARS_MAX).collect()
+                }
+                None => count += 1,
+            }
+            name = if count == 1 { base.clone() } else { format!("{base}-{count}") };
+        }
+        Ok(name)
+    }
+
+    /// Whether the file is a version of this crontab, and not another file with the same `--name`.
+    fn is_version_of(&self, name: &str, crontab: &Crontab) -> Result<bool, Undecided> {
+        let Crontab { files, version, earlier, .. } = crontab;
+        let is_known = !self.is_empty
+            && (*version == self.file.version || earlier.contains(&self.file.version));
+        if is_known
+            || files.iter().any(|file| file.path == self.file.path)
+            || files.iter().all(|file| self.has_moved(file))
+        {
+            return Ok(true);
+        }
+        // Each release of an application may have its own folder. But the runner of the old one stops.
+        let has_file_name = files.iter().any(|file| {
+            Path::new(&file.path).file_name() == Path::new(&self.file.path).file_name()
+        });
+        match has_file_name
+            && files.iter().any(|file| file.host == self.file.host && self.runs(file))
+        {
+            true if !self.has_waited => Err(Undecided::MayReplace(name.to_owned())),
+            runs_beside => Ok(has_file_name && !runs_beside),
+        }
+    }
+
+    /// Another file with the same `--name` gets a crontab of its own, so that it replaces no line.
+    fn among_namesakes(
+        &self,
+        all: &mut Crontabs,
+        chosen: &str,
+        former: Option<&str>,
+    ) -> Result<String, Undecided> {
+        let mut namesakes =
+            Vec::from_iter(all.iter().filter(|(name, it)| it.has_name(name, chosen)));
+        if let Some(former) =
+            former.filter(|former| namesakes.iter().any(|(name, _)| name == former))
+        {
+            return Ok(former.to_owned());
+        }
+        namesakes.sort_by_key(|(_, it)| !it.files.iter().any(|file| file.path == self.file.path));
+        for (name, crontab) in namesakes {
+            if self.is_version_of(name, crontab)? {
+                return Ok(name.clone());
+            }
+        }
+        if !all.contains_key(chosen) {
+            return Ok(chosen.to_owned());
+        }
+        let new = self.unused_name(all, chosen, &[self.stem])?;
+        all.insert(
+            new.clone(),
+            Crontab { is_named: true, origin: Some(chosen.to_owned()), ..Crontab::default() },
+        );
+        Ok(new)
+    }
+
+    fn by_name(&self, all: &mut Crontabs, chosen: &str, former: Option<String>) -> Decided {
+        let name = &*self.among_namesakes(all, chosen, former.as_deref())?;
         let is_new_here = former.as_deref() != Some(name);
         let entry = match all.get(name) {
             Some(it) if is_new_here && it.earlier.contains(&self.file.version) => {

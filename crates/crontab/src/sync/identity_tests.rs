@@ -19,7 +19,7 @@ struct Fleet {
 }
 
 impl Fleet {
-    /// Starts a runner at `HOST/PATH`, or starts it again. Returns its crontab, or "waits".
+    /// Starts a runner at `HOST/PATH`, which is classic with `USER@HOST`, or starts it again. Returns its crontab, or "waits".
     fn start(&mut self, place: &'static str, text: &'static str) -> String {
         let (host, path) = place.split_once('/').unwrap();
         let content = content(text);
@@ -30,11 +30,14 @@ impl Fleet {
             let schedules = stored(self.texts.get(name).copied().unwrap_or_default());
             (name.to_owned(), Likeness::of(&content.marks, &schedules))
         };
-        let likeness = BTreeMap::from(["c", "c-2", "c-3"].map(like));
+        let likeness = BTreeMap::from(
+            ["c", "c-2", "c-3", "c-one", "c-two", "c-one-bob", "n", "n-c"].map(like),
+        );
         let candidate = Candidate {
             file: &file,
             is_empty: text.is_empty(),
             name: self.name,
+            belongs_to_its_place: host.contains('@'),
             stem: "c",
             last: None,
             is_edited: false,
@@ -123,11 +126,58 @@ fn a_rewritten_copy_leaves_until_all_copies_are_like_it() {
 }
 
 #[test]
-fn a_name_parts_equal_files_and_joins_different_ones() {
+fn a_name_parts_equal_files_and_joins_different_versions() {
     let mut fleet = Fleet::of_copies(&["one/p"]);
     fleet.name = Some("n");
-    assert_eq!([fleet.start("two/p", FIRST), fleet.start("three/q", OTHER)], ["n", "n"]);
+    assert_eq!([fleet.start("two/p", FIRST), fleet.start("three/new/p", OTHER)], ["n", "n"]);
     assert_eq!((fleet.texts["c"], fleet.texts["n"]), (FIRST, OTHER));
+}
+
+#[test]
+fn another_file_with_the_same_name_replaces_no_line() {
+    let mut fleet = Fleet { name: Some("n"), ..Fleet::default() };
+    for _ in 0..2 {
+        let places = [("one/p", FIRST), ("one/q", OTHER), ("two/q", OTHER), ("two/p", FIRST)];
+        assert_eq!(places.map(|(place, text)| fleet.start(place, text)), ["n", "n-c", "n-c", "n"]);
+        fleet.running.clear();
+    }
+    assert_eq!(fleet.start("one/q", EDITED), "n-c");
+    assert_eq!((fleet.texts["n"], fleet.texts["n-c"]), (FIRST, EDITED));
+}
+
+#[test]
+fn a_named_file_in_a_new_folder_is_an_edit_if_the_old_runner_stops() {
+    for (stops, name) in [(true, "n"), (false, "n-c")] {
+        let mut fleet = Fleet { name: Some("n"), ..Fleet::default() };
+        assert_eq!([fleet.start("one/1/p", FIRST), fleet.start("one/2/p", OTHER)], ["n", "waits"]);
+        fleet.running.retain(|_, _| !stops);
+        fleet.has_waited = true;
+        assert_eq!(fleet.start("one/2/p", OTHER), name);
+    }
+}
+
+#[test]
+fn a_classic_crontab_belongs_to_its_host_user_and_path() {
+    let mut fleet = Fleet::default();
+    for text in [FIRST, OTHER, ""] {
+        let places = ["ada@one/p", "ada@two/p", "ada@one/q", "bob@one/p"];
+        assert_eq!(
+            places.map(|place| fleet.start(place, text)),
+            ["c", "c-two", "c-one", "c-one-bob"]
+        );
+        fleet.running.clear();
+    }
+    fleet.start("ada@one/p", FIRST);
+    assert_eq!(fleet.start("three/p", FIRST), "c-2");
+}
+
+#[test]
+fn the_last_copy_that_becomes_classic_keeps_the_schedules() {
+    let mut fleet = Fleet::of_copies(&["one/p", "two/p"]);
+    assert_eq!(fleet.start("ada@one/p", FIRST), "waits");
+    fleet.running.clear();
+    assert_eq!([fleet.start("ada@one/p", FIRST), fleet.start("ada@two/p", FIRST)], ["c-one", "c"]);
+    assert_eq!(fleet.crontabs["c"].files.len(), 1);
 }
 
 #[test]

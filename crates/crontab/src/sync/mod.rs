@@ -1,7 +1,7 @@
 //! Keeps the schedules on the server equal to the lines of the file (docs/internals/crontabs.md).
 //!
 //! - `identity` decides which crontab the file belongs to, and `plan` which schedule each line has. `cut` finds a file that was cut off. These are pure.
-//! - `roster`, `schedules` and `jobs` call the server. `round` puts them together.
+//! - `roster`, `record`, `schedules` and `jobs` call the server. `round` puts them together.
 
 mod cut;
 mod identity;
@@ -10,6 +10,7 @@ mod identity_tests;
 mod jobs;
 mod place;
 mod plan;
+mod record;
 mod retirement;
 mod roster;
 mod round;

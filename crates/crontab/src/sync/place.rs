@@ -3,14 +3,31 @@
 use std::fs;
 use std::path::Path;
 
+use proto::steadfast::api::v1::CrontabFile;
+
 use super::identity::File;
 use crate::digest::Digest;
 use crate::line::is_name;
+use crate::runner::own_user;
+use crate::source::Source;
 
 /// Links are not followed: the target of a ConfigMap's link changes with each edit.
-pub(super) fn file(path: &Path, version: Digest) -> File {
-    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    File { host: whoami::hostname().unwrap_or_default(), path: path.display().to_string(), version }
+pub(super) fn recorded_file(source: &Source) -> CrontabFile {
+    let path = std::path::absolute(&source.path).unwrap_or_else(|_| source.path.clone());
+    CrontabFile {
+        host: whoami::hostname().unwrap_or_default(),
+        user: own_user(),
+        path: path.display().to_string(),
+        is_classic: source.mode.is_classic,
+        ..CrontabFile::default()
+    }
+}
+
+/// The file as the roster has it.
+pub(super) fn file(source: &Source, version: Digest) -> File {
+    let file = recorded_file(source);
+    let host = if source.belongs_to_its_place() { file.account() } else { file.host };
+    File { host, path: file.path, version }
 }
 
 /// Whether a path leads to no file, or is another spelling of `own`.
@@ -22,9 +39,15 @@ pub(super) fn is_vacant(path: &str, own: &Path) -> bool {
 }
 
 pub(super) fn stem(path: &Path) -> String {
-    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-    let stem = stem.replace(|letter: char| !letter.is_alphanumeric() && letter != '_', "-");
-    parse_name(stem.trim_matches('-')).unwrap_or_else(|_| "crontab".to_owned())
+    let stem = name_part(&path.file_stem().unwrap_or_default().to_string_lossy());
+    parse_name(&stem).unwrap_or_else(|_| "crontab".to_owned())
+}
+
+/// A text with only what a crontab's name may have.
+pub(super) fn name_part(text: &str) -> String {
+    text.replace(|letter: char| !letter.is_alphanumeric() && letter != '_', "-")
+        .trim_matches('-')
+        .to_owned()
 }
 
 /// The name of a crontab. It has no dot, because a dot ends it in the ids of its schedules.

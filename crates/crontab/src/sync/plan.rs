@@ -252,7 +252,9 @@ pub(super) mod tests {
 
     /// A semicolon ends a line.
     pub(in crate::sync) fn content(text: &str) -> Content {
-        Content::of(crate::syntax::parse(text.replace(';', "\n").as_bytes(), false).lines)
+        Content::of(
+            crate::syntax::parse(text.replace(';', "\n").as_bytes(), crate::Mode::default()).lines,
+        )
     }
 
     /// The ids count from 0.

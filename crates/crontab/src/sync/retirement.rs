@@ -3,14 +3,16 @@
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Job, JobId, JobState, List};
 
-use super::identity::Crontabs;
+use super::identity::{Crontabs, File};
 use super::jobs;
 use super::place;
 use super::plan::Content;
+use super::record;
 use super::roster::{self, Roster};
 use super::schedules::{Schedules, call_all};
 use crate::digest::Digest;
 use crate::error::Error;
+use crate::line::Mode;
 use crate::server::Server;
 use crate::source::Source;
 
@@ -72,9 +74,16 @@ fn find(source: &Source, all: &Crontabs) -> Option<String> {
         return all.contains_key(name).then(|| name.clone());
     }
     let version = source.parse().map(|(parsed, _)| Content::of(parsed.lines).version);
-    let own = place::file(&source.path, version.unwrap_or_default());
-    let here = all.iter().filter(|(_, it)| it.files.iter().any(|file| file.is_at(&own)));
-    let mut found = Vec::from_iter(here);
+    let own = place::file(source, version.unwrap_or_default());
+    let at = |own: &File| {
+        Vec::from_iter(all.iter().filter(|(_, it)| it.files.iter().any(|file| file.is_at(own))))
+    };
+    let mut found = at(&own);
+    if found.is_empty() {
+        // Its runner may have had `--classic`, or not.
+        let mode = Mode { is_classic: !source.mode.is_classic, ..source.mode };
+        found = at(&place::file(&Source { mode, ..source.clone() }, own.version));
+    }
     if found.is_empty() {
         found.extend(all.iter().filter(|(_, it)| !it.is_named && it.version == own.version));
     }
@@ -93,12 +102,11 @@ pub(super) async fn read_roster(server: &Server) -> Result<Roster, Error> {
     }
 }
 
-/// Returns whether the crontab had any. The report of a refused edit goes, too.
+/// Returns whether the crontab had any, or a record. That goes, too.
 async fn delete_schedules(server: &Server, crontab: &str) -> Result<bool, Error> {
     let schedules = Schedules { server, crontab };
     let mut own = schedules.read().await?;
     own.retain(|schedule| schedule.marks.is_some());
     call_all(own.iter().map(|schedule| schedules.delete(&schedule.id))).await?;
-    roster::report(server, crontab, None).await?;
-    Ok(!own.is_empty())
+    Ok(record::delete(server, crontab).await? || !own.is_empty())
 }

@@ -41,26 +41,21 @@ impl Roster {
         let data = Some(Json { text: serde_json::to_string(&self)? });
         let kind = match read {
             Some(_) => Kind::ChangeData(ChangeData { id: ID.to_owned(), data }),
-            None => Kind::Add(NewJob { data, ..ended(ID, JobState::Completed, None) }),
+            None => Kind::Add(completed(data)),
         };
         jobs::change(queue(server), kind, read.map(|revision| format!("{ID}-{revision}"))).await
     }
 }
 
-fn ended(id: &str, state: JobState, error: Option<String>) -> NewJob {
-    let history = Some(Box::new(History { state: state.into(), error, ..History::default() }));
-    NewJob { id: Some(id.to_owned()), name: id.to_owned(), history, ..NewJob::default() }
+fn completed(data: Option<Json>) -> NewJob {
+    let history =
+        Some(Box::new(History { state: JobState::Completed.into(), ..History::default() }));
+    NewJob { id: Some(ID.to_owned()), name: ID.to_owned(), data, history, ..NewJob::default() }
 }
 
-/// Shows the problem of an edit as a failed job, which the overview and the alerts report. `None` removes that job.
-pub(super) async fn report(server: &Server, name: &str, error: Option<&str>) -> Result<(), Error> {
-    let id = format!("reload-{name}");
-    jobs::remove_if(queue(server), &id, |_| true).await?;
-    if let Some(error) = error {
-        let job = ended(&id, JobState::Failed, Some(error.to_owned()));
-        jobs::change(queue(server), Kind::Add(job), None).await?;
-    }
-    Ok(())
+/// Runners up to b91c58c1 report a problem of their file as a failed job. Returns whether there was one.
+pub(super) async fn remove_failed_job(server: &Server, crontab: &str) -> Result<bool, Error> {
+    jobs::remove_if(queue(server), &format!("reload-{crontab}"), |_| true).await
 }
 
 /// Tells the other runners about this one. The server forgets it after 30 seconds.

@@ -13,12 +13,14 @@ use super::cut::{Ending, Unended};
 use super::identity::{Candidate, Crontab, Crontabs, File, Undecided};
 use super::place;
 use super::plan::{Content, Likeness, Pause, Plan, Stored, plan};
+use super::record::{Problem, Reporter};
 use super::retirement::read_roster;
 use super::roster::{self, Presence, Roster};
 use super::schedules::{Schedules, Wanted, call_all};
 use crate::digest::Digest;
 use crate::error::Error;
-use crate::runner::Commands;
+use crate::line::Line;
+use crate::runner::{Command, Commands, DueTimes};
 use crate::server::Server;
 use crate::source::{Loaded, Source};
 
@@ -79,9 +81,7 @@ pub(crate) struct Syncer {
     waits_since: Option<Instant>,
     delete_from: Instant,
     verified: Option<Verified>,
-    /// What is wrong with the last edit, and whether the server knows that.
-    problem: Option<String>,
-    is_reported: bool,
+    reporter: Reporter,
 }
 
 impl Syncer {
@@ -91,11 +91,14 @@ impl Syncer {
         Loaded { lines, commented, open_row, zone }: Loaded,
     ) -> Self {
         let content = Content::of(lines);
-        let file = place::file(&source.path, content.version);
+        let file = place::file(&source, content.version);
         let wait = if content.lines.is_empty() { KEEP_SURPLUS } else { Duration::ZERO };
-        // The report of an emptied file outlasts a restart.
-        let is_reported = content.lines.is_empty() && commented.is_empty();
         Self {
+            reporter: Reporter::new(
+                server.clone(),
+                &source,
+                content.lines.is_empty() && commented.is_empty(),
+            ),
             presence: watch::Sender::new(Presence::of(&file)),
             assignment: watch::Sender::default(),
             server,
@@ -111,8 +114,6 @@ impl Syncer {
             waits_since: None,
             delete_from: Instant::now() + wait,
             verified: None,
-            problem: None,
-            is_reported,
         }
     }
 
@@ -142,17 +143,13 @@ impl Syncer {
         Loaded { lines, commented, open_row, zone }: Loaded,
         is_edited: bool,
     ) {
-        let was_blank = self.is_blank() && self.problem.is_none();
         (self.content, self.commented, self.zone) = (Content::of(lines), commented, zone);
         (self.open_row, self.cut_from) = (open_row, None);
         self.file.version = self.content.version;
         self.presence.send_replace(Presence::of(&self.file));
         self.is_edited |= is_edited;
         (self.delete_from, self.verified) = (Instant::now() + KEEP_SURPLUS, None);
-        if !(was_blank && self.is_blank()) {
-            self.problem = self.is_blank().then(|| self.emptied());
-            self.is_reported = false;
-        }
+        self.reporter.accept(self.content.lines.is_empty() && self.commented.is_empty());
         let commands = Vec::from_iter(self.content.lines.iter().map(|line| line.command()));
         let kept = commands.iter().map(|it| (&it.text, &it.input, &it.user, &it.variables));
         let kept = BTreeSet::from_iter(kept);
@@ -162,48 +159,15 @@ impl Syncer {
         });
     }
 
-    fn is_blank(&self) -> bool {
-        self.content.lines.is_empty() && self.commented.is_empty()
-    }
-
-    /// A full disk can empty a file, and then no schedule is left that could become overdue.
-    fn emptied(&self) -> String {
-        let file = &self.file;
-        format!("an emptied crontab: {file} runs nothing now; restore its lines, or retire it")
-    }
-
     pub(crate) fn refuse(&mut self, error: &Error) {
-        // The text of a mistake may quote a secret.
-        let cause = match error {
-            Error::WrongLines { numbers, .. } => {
-                format!("line {} is wrong", numbers.first().unwrap_or(&1))
-            }
-            Error::CutOff { line, .. } => return self.set_problem(self.cut_off(*line)),
-            _ => "the file cannot be read".to_owned(),
-        };
-        let file = &self.file;
-        self.set_problem(format!(
-            "a refused edit, because {cause}: {file} runs as before, but the next start of its runner or server will fail; `steadfast cron --check` says more"
-        ));
-    }
-
-    fn set_problem(&mut self, problem: String) {
-        (self.problem, self.is_reported) = (Some(problem), false);
-    }
-
-    fn cut_off(&self, line: usize) -> String {
-        let file = &self.file;
-        format!(
-            "a refused edit, because line {line} is wrong: {file} seems cut off; restore it, or end it with a line break if it is whole"
-        )
+        self.reporter.refuse(Problem::of(error));
     }
 
     /// Returns whether it has written something, which the next round must verify.
     pub(crate) async fn round(&mut self) -> Result<bool, Error> {
         let Some(standing) = self.find_crontab().await? else { return Ok(false) };
-        if !self.is_reported {
-            roster::report(&self.server, &standing.name, self.problem.as_deref()).await?;
-            self.is_reported = true;
+        if !self.reporter.is_reported {
+            self.reporter.report(&standing.name, None).await?;
         }
         if self.is_verified(&standing).await? {
             return Ok(false);
@@ -218,11 +182,15 @@ impl Syncer {
         let presence = *self.presence.borrow();
         presence.attend(&self.server, false).await?;
         let mut likeness = BTreeMap::new();
+        let last = match &self.name {
+            None if self.source.belongs_to_its_place() => self.reporter.find_classic().await?,
+            name => name.clone(),
+        };
         loop {
             let mut roster = read_roster(&self.server).await?;
             let running = roster::running(&self.server, presence.reader).await?;
             let before = roster.crontabs.clone();
-            let settled = self.settle(&mut roster.crontabs, &running, &likeness);
+            let settled = self.settle(&mut roster.crontabs, last.as_deref(), &running, &likeness);
             if let (Ok(standing), None) = (&settled, &self.name)
                 && self.hold_if_cut(&standing.name, &before, &running).await?
             {
@@ -233,6 +201,7 @@ impl Syncer {
                 Ok(standing) => {
                     if self.name.as_ref() != Some(&standing.name) {
                         self.point_to_stopped(&standing.name, &before, &running);
+                        self.point_to_namesake(&standing.name);
                     }
                     (self.is_edited, self.waits_since) = (false, None);
                     self.name = Some(standing.name.clone());
@@ -247,7 +216,7 @@ impl Syncer {
                 Err(Undecided::MayReplace(name)) => {
                     if self.waits_since.is_none() {
                         tracing::warn!(
-                            "this file may replace the crontab {name}, so it waits up to a minute for that runner to stop; a crontab with its own name does not wait"
+                            "this file may replace the crontab {name}, so it waits up to a minute for that runner to stop; a crontab with another --name does not wait"
                         );
                         self.waits_since = Some(Instant::now());
                     }
@@ -285,12 +254,13 @@ impl Syncer {
         if !file.is_cut(&stored, crontab.ending.filter(|it| it.version == crontab.version)) {
             return Ok(false);
         }
-        roster::report(&self.server, name, Some(&self.cut_off(row))).await?;
+        self.reporter.refuse(Problem::CutOff { line: row });
+        self.reporter.report(name, None).await?;
         let error = Error::CutOff { path: self.source.path.clone(), line: row };
         tracing::error!("the edit is refused, and only the unchanged lines run: {error}");
         let mut plan = plan(name, &self.content, &stored, false);
         plan.assigned.retain(|it| it.stored.is_some());
-        self.assign(&schedules, &plan);
+        self.assign(&schedules, &plan, &crontab.zone);
         if let Some(file) = crontab.files.iter().find(is_own) {
             self.presence.send_replace(Presence::of(file));
         }
@@ -298,9 +268,10 @@ impl Syncer {
         Ok(true)
     }
 
-    fn assign(&self, schedules: &Schedules<'_>, plan: &Plan<'_>) {
+    fn assign(&self, schedules: &Schedules<'_>, plan: &Plan<'_>, zone: &str) {
         let lines = &self.content.lines;
-        let commands = plan.assigned.iter().map(|it| (it.id.clone(), lines[it.line].command()));
+        let commands =
+            plan.assigned.iter().map(|it| (it.id.clone(), with_due_times(&lines[it.line], zone)));
         let commands = Arc::new(commands.collect());
         self.assignment.send_replace(Assignment { queue: schedules.queue(), commands });
     }
@@ -308,6 +279,7 @@ impl Syncer {
     fn settle(
         &self,
         all: &mut Crontabs,
+        last: Option<&str>,
         running: &BTreeSet<Digest>,
         likeness: &BTreeMap<String, Likeness>,
     ) -> Result<Standing, Undecided> {
@@ -315,8 +287,9 @@ impl Syncer {
             file: &self.file,
             is_empty: self.content.lines.is_empty(),
             name: self.source.name.as_deref(),
+            belongs_to_its_place: self.source.belongs_to_its_place(),
             stem: &place::stem(&self.source.path),
-            last: self.name.as_deref(),
+            last,
             is_edited: self.is_edited,
             has_waited: self.waits_since.is_some_and(|since| since.elapsed() > HANDOVER),
             running,
@@ -338,6 +311,15 @@ impl Syncer {
         let holder =
             holder.or_else(|| unedited.iter().find(|it| !candidate.has_moved(it))).cloned();
         Ok(Standing { name, version: *version, zone: zone.clone(), changes: *changes, holder })
+    }
+
+    fn point_to_namesake(&self, own: &str) {
+        if let Some(chosen) = self.source.name.as_ref().filter(|chosen| *chosen != own) {
+            let path = &self.file.path;
+            tracing::warn!(
+                "another file is the crontab {chosen}, so this one is {own}, and both run; if this file replaces the other, run `steadfast cron {path} --retire --name {chosen}`"
+            );
+        }
     }
 
     fn point_to_stopped(&self, own: &str, all: &Crontabs, running: &BTreeSet<Digest>) {
@@ -365,12 +347,12 @@ impl Syncer {
         }
         let count = Schedules { server: &self.server, crontab: &standing.name }.count().await?;
         verified.count_at = now + COUNT_EVERY;
-        Ok(count == verified.count)
+        Ok(count == verified.count && !self.reporter.is_lost(&standing.name).await?)
     }
 
     /// Compares all schedules with the lines. `None` if something had to change.
     async fn repair(
-        &self,
+        &mut self,
         standing: Standing,
         old: Option<Verified>,
     ) -> Result<Option<Verified>, Error> {
@@ -388,22 +370,20 @@ impl Syncer {
         if is_latest && standing.holder.is_none() {
             call_all(resting.iter().map(|it| schedules.drop_waiting(&it.id))).await?;
         }
+        // The record comes first, so that no run fails or mails before the server knows its line.
+        self.reporter.report(&standing.name, is_latest.then_some((&self.content, &plan))).await?;
         // Jobs may wait that the file no longer wants, so a runner takes none before it has brought the schedules up to date.
         let is_first = self.assignment.borrow().queue != schedules.queue() && !stored.is_empty();
         if !is_first {
-            self.assign(&schedules, &plan);
+            self.assign(&schedules, &plan, &standing.zone);
         }
 
         let must_delete = is_latest && standing.holder.is_none() && !plan.surplus.is_empty();
-        if must_delete && self.is_blank() && self.problem.is_none() {
-            // The file was emptied before this runner started.
-            roster::report(&self.server, &standing.name, Some(&self.emptied())).await?;
-        }
         let deletes = must_delete && Instant::now() >= self.delete_from;
         let written = self.write(&schedules, &plan, &standing, deletes).await;
         // A write that the server refuses must not hold the other lines back.
         if is_first && !matches!(&written, Err(Error::Call(status)) if !client::is_answer(status)) {
-            self.assign(&schedules, &plan);
+            self.assign(&schedules, &plan, &standing.zone);
         }
         if written? {
             self.announce(&standing).await?;
@@ -497,4 +477,11 @@ impl Syncer {
         let lines = counted(all, "line");
         tracing::info!("{path} is in step with the server: {lines}, as the schedules {name}.*");
     }
+}
+
+fn with_due_times(line: &Line, zone: &str) -> Command {
+    let jitter = line.options.jitter.unwrap_or_default();
+    let due_times =
+        line.cron(zone).ok().map(|cron| Arc::new(DueTimes { cron, jitter, number: line.number }));
+    Command { due_times, ..line.command() }
 }

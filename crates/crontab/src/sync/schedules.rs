@@ -26,7 +26,7 @@ use super::jobs;
 use super::plan::{Marks, Pause, Stored};
 use crate::digest::Digest;
 use crate::error::Error;
-use crate::line::{Line, Overlap};
+use crate::line::{Line, ON_TIME, Overlap};
 use crate::server::{COMMENTED_OUT, Server};
 
 /// Calls that are under way together share a commit.
@@ -247,7 +247,7 @@ impl Schedules<'_> {
         let (namespace, schedule_id) = (self.server.namespace(), id.to_owned());
         let request = api::DeleteScheduleRequest { namespace, schedule_id, ..Default::default() };
         unless(Code::NotFound, self.server.call(request).await)?;
-        tracing::warn!("{id} has no line any more, so it is deleted with its history");
+        tracing::warn!("{id} has no line any more, so it is removed");
         self.remove_waiting(&open).await
     }
 
@@ -276,13 +276,19 @@ impl Schedules<'_> {
             Overlap::Replace => ScheduleOverlapPolicy::TerminateOther,
             Overlap::Allow => ScheduleOverlapPolicy::AllowAll,
         };
+        // The times of an outage share one run. If nothing catches up, each is missed.
+        let spec = if options.catch_up == Some(ON_TIME) {
+            cron.spec().clone()
+        } else {
+            cron.schedule_spec()
+        };
         let notes = format!("{} in {}", wanted.line.name(), wanted.path);
         Ok(Schedule {
-            spec: Some(ScheduleSpec { jitter, ..cron.schedule_spec() }),
+            spec: Some(ScheduleSpec { jitter, ..spec }),
             action: Some(ScheduleAction { action: Some(Action::StartWorkflow(self.job(wanted))) }),
             policies: Some(SchedulePolicies {
                 overlap_policy: overlap.into(),
-                catchup_window: CATCH_UP.try_into().ok(),
+                catchup_window: options.catch_up.unwrap_or(CATCH_UP).try_into().ok(),
                 ..Default::default()
             }),
             state: Some(ScheduleState { notes, ..Default::default() }),
@@ -291,11 +297,15 @@ impl Schedules<'_> {
 
     fn job(&self, Wanted { id, line, marks, .. }: Wanted<'_>) -> NewWorkflowExecutionInfo {
         let delay_ms = line.options.backoff.unwrap_or(BACKOFF).as_millis();
-        let options = json!({
+        let mut options = json!({
             "attempts": line.options.attempts.unwrap_or(1),
             "backoff": { "delayMs": delay_ms, "exponential": true },
             "keepLast": KEPT_JOBS,
         });
+        // The window of the schedule covers an outage of the server, and this one of the runner.
+        if let Some(limit) = line.options.catch_up {
+            options["startWithinMs"] = json!(limit.as_millis());
+        }
         let mut input = payload::of_json(&json!({}));
         input.payloads.extend(payload::of_json(&options).payloads);
         let fields = payload::of_json(&marks).payloads.into_iter().map(|it| (MARKS.to_owned(), it));
@@ -339,7 +349,7 @@ fn pause_of(state: &ScheduleState) -> Option<Pause> {
 }
 
 /// `None` for a refusal with this code.
-fn unless<T>(code: Code, answer: Result<T, Status>) -> Result<Option<T>, Error> {
+pub(super) fn unless<T>(code: Code, answer: Result<T, Status>) -> Result<Option<T>, Error> {
     match answer {
         Err(status) if status.code() == code => Ok(None),
         answer => Ok(Some(answer?)),

@@ -2,13 +2,13 @@
 
 use super::error::LineError;
 use super::options::Comment;
-use crate::line::Line;
+use crate::line::{Line, Mode};
 
 /// Fills the fields that the line itself has.
-pub(super) fn parse(text: &str, has_users: bool) -> Result<Line, LineError> {
+pub(super) fn parse(text: &str, mode: Mode) -> Result<Line, LineError> {
     // With a minus, cronie keeps the command out of its log. No log of ours has commands.
     let mut rest = text.strip_prefix('-').unwrap_or(text).trim_start();
-    let mut line = Line { times: take_times(&mut rest)?, ..Line::default() };
+    let mut line = Line { times: take_times(&mut rest)?, mode, ..Line::default() };
     if !line.is_for_start() {
         line.cron("UTC")?;
     }
@@ -18,7 +18,7 @@ pub(super) fn parse(text: &str, has_users: bool) -> Result<Line, LineError> {
     if let Some(word) = rest.split_whitespace().next().filter(|it| continues(&line.times, it)) {
         return Err(LineError::SplitTimes(word.to_owned()));
     }
-    if has_users {
+    if mode.has_users {
         let user = take_word(&mut rest);
         if user.contains('/') || rest.is_empty() {
             return Err(LineError::NoUser);
@@ -27,9 +27,9 @@ pub(super) fn parse(text: &str, has_users: bool) -> Result<Line, LineError> {
     }
     // These flags ask cron for less mail and a shorter log.
     while matches!(rest.split_whitespace().next(), Some("-n" | "-q")) {
-        take_word(&mut rest);
+        line.mails_only_failures |= take_word(&mut rest) == "-n";
     }
-    (line.text, line.input) = split_at_percent(rest);
+    (line.text, line.input) = split_at_percent(rest, mode);
     check_command(&line.text)?;
     Ok(line)
 }
@@ -65,24 +65,32 @@ fn take_word<'t>(rest: &mut &'t str) -> &'t str {
     word
 }
 
+/// The index of the first `%` that no backslash protects.
+pub(super) fn percent_sign(text: &str) -> Option<usize> {
+    let mut is_escaped = false;
+    text.find(|letter| {
+        let is_sign = letter == '%' && !is_escaped;
+        is_escaped = letter == '\\' && !is_escaped;
+        is_sign
+    })
+}
+
 /// The command, and its input. Each `%` is a line break, unless a backslash protects it.
-fn split_at_percent(text: &str) -> (String, String) {
-    let mut all = String::new();
-    let mut letters = text.chars();
-    while let Some(letter) = letters.next() {
-        match letter {
-            '%' => all.push('\n'),
-            '\\' => match letters.next() {
-                Some('%') => all.push('%'),
-                other => all.extend(std::iter::once('\\').chain(other)),
-            },
-            _ => all.push(letter),
-        }
-    }
-    let (command, input) = all.split_once('\n').unwrap_or((all.as_str(), ""));
+fn split_at_percent(text: &str, mode: Mode) -> (String, String) {
+    let (command, input) =
+        percent_sign(text).map_or((text, ""), |at| (&text[..at], &text[at + 1..]));
+    let percent_signs =
+        |part: &str| Vec::from_iter(part.split(r"\%").map(|it| it.replace('%', "\n"))).join("%");
+    let resolved =
+        |part: &str, pair: &str| Vec::from_iter(part.split(r"\\").map(percent_signs)).join(pair);
+    // In a command, Debian's cron makes one backslash of two. In the input, it does not know such pairs.
+    let (command, input) = match mode.is_classic {
+        true => (resolved(command, r"\"), percent_signs(input)),
+        false => (resolved(command, r"\\"), resolved(input, r"\\")),
+    };
     let end = if input.is_empty() || input.ends_with('\n') { "" } else { "\n" };
     let trimmed = command.trim_ascii_end();
-    let command = if trimmed.ends_with('\\') { command } else { trimmed };
+    let command = if trimmed.ends_with('\\') { &command } else { trimmed };
     (command.to_owned(), format!("{input}{end}"))
 }
 

@@ -64,6 +64,10 @@ pub(super) enum OptionError {
     Attempts,
     #[error("did you mean attempts? It counts the first")]
     Retries,
+    #[error("give numbers from 0 to 255 without spaces, such as 0,1")]
+    ExitCodes,
+    #[error("give none, always, or a span of up to 366d, such as 2h")]
+    CatchUp,
     #[error("the longest span is 366d")]
     SpanTooLong,
     #[error(transparent)]

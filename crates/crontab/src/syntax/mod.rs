@@ -14,9 +14,11 @@ use serde::Serialize;
 use self::error::LineError;
 use self::options::Comment;
 use crate::digest::Digest;
-use crate::line::{Line, Options};
+use crate::line::{Line, Mode, Options};
 
 const BLANKS: [char; 2] = [' ', '\t'];
+/// The defaults that give cron's behaviour.
+const CLASSIC: &str = "overlap=allow catch-up=none rerun=no";
 
 #[derive(Debug, Default)]
 pub(crate) struct Parsed {
@@ -36,8 +38,12 @@ pub(crate) struct Remark {
 }
 
 /// The bytes are UTF-8, except in comments.
-pub(crate) fn parse(bytes: &[u8], has_users: bool) -> Parsed {
-    let mut parser = Parser { has_users, ..Parser::default() };
+pub(crate) fn parse(bytes: &[u8], mode: Mode) -> Parsed {
+    let mut parser = Parser { mode, ..Parser::default() };
+    if mode.is_classic {
+        let applied = options::apply(CLASSIC, Arc::make_mut(&mut parser.defaults));
+        assert!(applied.is_ok(), "{applied:?}");
+    }
     let end = if bytes.contains(&b'\n') { b'\n' } else { b'\r' };
     for row in bytes.split(|byte| *byte == end) {
         parser.number += 1;
@@ -57,7 +63,7 @@ pub(crate) fn parse(bytes: &[u8], has_users: bool) -> Parsed {
 
 #[derive(Default)]
 struct Parser {
-    has_users: bool,
+    mode: Mode,
     number: usize,
     parsed: Parsed,
     zone: Option<Arc<str>>,
@@ -78,9 +84,8 @@ impl Parser {
         // Files that were joined have byte-order marks in the middle.
         let text = text.trim_start_matches('\u{feff}').trim_start().trim_end_matches('\r');
         if text.contains('\r') {
-            let is_row = |part: &str| {
-                assignment(part).is_some() || entry::parse(part, self.has_users).is_ok()
-            };
+            let is_row =
+                |part: &str| assignment(part).is_some() || entry::parse(part, self.mode).is_ok();
             if text.split('\r').skip(1).map(str::trim_start).any(is_row) {
                 return Err(LineError::MixedLineEnds);
             }
@@ -93,7 +98,8 @@ impl Parser {
         } else if str::from_utf8(bytes).is_err() {
             Err(LineError::NotUtf8)
         } else if let Some((name, value)) = assignment(text) {
-            self.variable(name, unquoted(value)?)
+            let value = unquoted(value)?;
+            self.variable(name, if self.mode.is_classic { as_in_debian(value) } else { value })
         } else {
             self.entry(text)
         }
@@ -113,8 +119,12 @@ impl Parser {
                 }
             }
             Comment::Other => {
-                let line = entry::parse(text, self.has_users);
-                let Ok(line) = line.or_else(|_| entry::parse(text, false)) else { return Ok(()) };
+                let line = entry::parse(text, self.mode);
+                let Ok(line) =
+                    line.or_else(|_| entry::parse(text, Mode { has_users: false, ..self.mode }))
+                else {
+                    return Ok(());
+                };
                 self.parsed.commented.insert(line.command_digest());
                 // Its options must not pass to the next line.
                 if !self.pending.is_empty() {
@@ -134,18 +144,16 @@ impl Parser {
                 self.zone = Some(zone.into());
             }
             "RANDOM_DELAY" => {
-                let minutes: u16 =
-                    value.parse().map_err(|_| LineError::RandomDelay)?;
+                let minutes: u16 = value.parse().map_err(|_| LineError::RandomDelay)?;
                 options::apply(&format!("jitter={minutes}m"), Arc::make_mut(&mut self.defaults))?;
             }
-            "SHELL" | "HOME" if value.is_empty() => return Err(LineError::EmptyVariable(name.to_owned())),
+            "SHELL" | "HOME" if value.is_empty() => {
+                return Err(LineError::EmptyVariable(name.to_owned()));
+            }
             "LOGNAME" => {
                 self.warn("LOGNAME cannot be changed, as in cron");
                 return Ok(());
             }
-            "MAILTO" if !value.is_empty() => self.warn(
-                "MAILTO sends no mail: output goes to the run's log, and the server's alerts report failures",
-            ),
             "TZ" if self.zone.is_none() => {
                 self.warn("TZ only applies inside commands; CRON_TZ sets the zone of the times");
             }
@@ -170,7 +178,7 @@ impl Parser {
             options::apply(&list, Arc::make_mut(&mut options))?;
         }
         let (zone, variables) = (self.zone.clone(), Arc::clone(&self.variables));
-        let entry = entry::parse(text, self.has_users)?;
+        let entry = entry::parse(text, self.mode)?;
         let line = Line { number: self.number, zone, variables, options, ..entry };
         if let Some(name) = &line.options.name
             && let Some(other) = self.names.insert(name.clone(), self.number)
@@ -179,11 +187,11 @@ impl Parser {
         }
         if line.is_for_start() {
             self.warn(
-                "@reboot runs at each start of this runner, without retries, history or alerts",
+                "@reboot runs at each start of this runner, without retries, history, mail or alerts",
             );
         }
-        if !line.input.is_empty() && line.text.trim_end_matches(['"', '\'']).ends_with('+') {
-            self.warn("the command ends at its first %, as in cron; write \\% for a percent sign");
+        if entry::percent_sign(text).is_some() {
+            self.warn("the command ends at its first %, as in cron, and the rest is its input; write \\% for a percent sign");
         }
         self.parsed.lines.push(line);
         Ok(())
@@ -208,4 +216,10 @@ fn unquoted(text: &str) -> Result<&str, LineError> {
         Some(quote @ ('"' | '\'')) => text[1..].strip_suffix(quote).ok_or(LineError::OpenQuote),
         _ => Ok(text),
     }
+}
+
+/// Against its manual, Debian's cron drops the blanks at the end of a quoted value, and then a second pair of quotes.
+fn as_in_debian(value: &str) -> &str {
+    let trimmed = value.trim_end_matches(BLANKS);
+    unquoted(trimmed).unwrap_or(trimmed)
 }

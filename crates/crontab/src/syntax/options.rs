@@ -6,10 +6,21 @@ use proto::GRACE_PERIODS;
 use text::mistyped::similar;
 
 use super::error::{LineError, OptionError};
-use crate::line::{Options, Overlap, is_name};
+use crate::line::{ON_TIME, Options, Overlap, is_name};
 
-const NAMES: [&str; 8] =
-    ["name", "attempts", "backoff", "timeout", "grace", "overlap", "jitter", "env"];
+const NAMES: [&str; 11] = [
+    "name",
+    "attempts",
+    "backoff",
+    "timeout",
+    "grace",
+    "overlap",
+    "jitter",
+    "env",
+    "catch-up",
+    "rerun",
+    "exit-codes",
+];
 const OVERLAPS: [&str; 4] = ["skip", "wait", "replace", "allow"];
 const SPAN_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 
@@ -34,12 +45,17 @@ impl<'t> Comment<'t> {
         if lacks_equals_sign(text) {
             return Err(LineError::MistypedLabel);
         }
-        let label = text.split_once('=').map_or("", |(before, _)| before);
-        let words = label.split(|letter: char| !letter.is_alphanumeric());
-        match Vec::from_iter(words.filter(|word| !word.is_empty()))[..] {
-            [first, name] | [first, _, name]
-                if NAMES.contains(&name)
-                    && (first == "steadfast" || !similar(first, ["steadfast"]).is_empty()) =>
+        let before = text.split_once('=').map_or("", |(before, _)| before);
+        let is_gap = |letter: char| !letter.is_alphanumeric();
+        let label = NAMES.iter().find_map(|name| {
+            before.trim_end_matches(is_gap).strip_suffix(name)?.strip_suffix(is_gap)
+        });
+        match Vec::from_iter(
+            label.unwrap_or_default().split(is_gap).filter(|word| !word.is_empty()),
+        )[..]
+        {
+            [first] | [first, _]
+                if first == "steadfast" || !similar(first, ["steadfast"]).is_empty() =>
             {
                 Err(LineError::MistypedLabel)
             }
@@ -95,7 +111,18 @@ fn set(name: &str, value: &str, options: &mut Options) -> Result<(), OptionError
             options.grace = Some(grace.ok_or(OptionError::Grace)?);
         }
         "overlap" => options.overlap = overlap(&value.to_lowercase())?,
-        "env" => options.env = value.split_terminator(',').map(str::to_owned).collect(),
+        "env" => {
+            let (all, named): (Vec<&str>, Vec<&str>) =
+                value.split_terminator(',').partition(|it| matches!(*it, "*" | "all"));
+            (options.inherits_all, options.env) =
+                (!all.is_empty(), named.into_iter().map(str::to_owned).collect());
+        }
+        "catch-up" => options.catch_up = catch_up(&value.to_lowercase())?,
+        "rerun" => options.forbids_rerun = !is_yes(&value.to_lowercase())?,
+        "exit-codes" => {
+            let codes: Result<Vec<u8>, _> = value.split(',').map(str::parse).collect();
+            options.exit_codes = codes.map_err(|_| OptionError::ExitCodes)?;
+        }
         "retry" | "retries" => return Err(OptionError::Retries),
         _ => return Err(OptionError::Unknown { typed: name.to_owned(), known: &NAMES }),
     }
@@ -110,6 +137,25 @@ fn span(text: &str) -> Result<Option<Duration>, OptionError> {
     match text::typed::span(text)? {
         span if span > SPAN_MAX => Err(OptionError::SpanTooLong),
         span => Ok((!span.is_zero()).then_some(span)),
+    }
+}
+
+/// Also a run that is on time takes a moment to begin.
+fn catch_up(text: &str) -> Result<Option<Duration>, OptionError> {
+    match text {
+        "always" => Ok(None),
+        "no" | "never" | "off" | "false" => Ok(Some(ON_TIME)),
+        _ => {
+            Ok(Some(span(text).map_err(|_| OptionError::CatchUp)?.unwrap_or_default().max(ON_TIME)))
+        }
+    }
+}
+
+fn is_yes(text: &str) -> Result<bool, OptionError> {
+    match text {
+        "yes" | "true" => Ok(true),
+        "no" | "false" | "never" => Ok(false),
+        _ => Err(OptionError::Unknown { typed: text.to_owned(), known: &["yes", "no"] }),
     }
 }
 

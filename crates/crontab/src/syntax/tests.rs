@@ -1,9 +1,10 @@
 use std::time::Duration;
 
 use super::*;
+use crate::line::Overlap;
 
 fn lines(text: &str) -> Vec<Line> {
-    let parsed = parse(text.as_bytes(), false);
+    let parsed = parse(text.as_bytes(), Mode::default());
     assert!(parsed.errors.is_empty(), "{:?}", parsed.errors);
     parsed.lines
 }
@@ -69,13 +70,17 @@ fn each_mistake_has_its_line_and_its_remedy() {
         ("# steadfast: attempts=0", "from 1"),
         ("# steadfast: overlap=alow", "did you mean allow?"),
         ("# steadfast: timeout=soon", "timeout=soon"),
+        ("# steadfast: exit-codes=0,256", "0 to 255"),
+        ("# steadfast: catchup=none", "did you mean catch-up?"),
+        ("# steadfast: catch-up=yes", "none, always"),
+        ("# steadfast catch-up=none", "did you mean"),
         ("# stedfast: attempts=3", "did you mean"),
         ("# steadfast attempts=3", "did you mean"),
         ("# steadfast default: attempts=3", "did you mean"),
         ("# steadfast defaults: name=a", "one line"),
         ("# steadfast: name=a\n@daily a\n# steadfast: name=a\n@daily b", "line 2"),
     ] {
-        let errors = parse(text.as_bytes(), false).errors;
+        let errors = parse(text.as_bytes(), Mode::default()).errors;
         let [error] = &errors[..] else { panic!("{text}: {errors:?}") };
         assert!(error.message.contains(part), "{text}: {error:?}");
         assert_eq!(error.line, text.lines().count());
@@ -91,25 +96,44 @@ fn what_only_looks_like_a_mistake_is_none() {
 
 #[test]
 fn what_may_be_misread_gets_a_warning() {
-    for text in ["CRONTZ=UTC", "cron_tz=UTC", "@daily printf 'a\rb'\n"] {
-        let Parsed { errors, warnings, .. } = parse(text.as_bytes(), false);
+    for text in [
+        "CRONTZ=UTC",
+        "cron_tz=UTC",
+        "@daily sleep $((RANDOM % 600))",
+        "@daily echo 100%",
+        "@daily printf 'a\rb'\n",
+    ] {
+        let Parsed { errors, warnings, .. } = parse(text.as_bytes(), Mode::default());
         assert_eq!((errors.len(), warnings.len()), (0, 1), "{text}");
     }
 }
 
 #[test]
-fn a_line_is_not_named_after_a_wrapper() {
-    for (text, name) in [
-        ("flock -n /run/secret /bin/backup secret", "backup"),
-        ("cd /app && nice -n 10 ionice -c3 timeout -k 5 1h env KEY=secret ./report", "report"),
-        ("flock -w 5 /run/secret -c 'backup'", "flock"),
-        ("timeout --unknown 5 secret backup", "timeout"),
-        ("env KEY='a secret b' report", "env"),
-        ("env > secret", "env"),
-        ("backup nice secret", "backup"),
-    ] {
-        assert_eq!(lines(&format!("@daily {text}"))[0].name(), name, "{text}");
-    }
+fn classic_is_a_set_of_defaults_that_options_replace() {
+    let text = "@daily a\n# steadfast: overlap=skip catch-up=2h rerun=yes\n@daily b\n# steadfast: catch-up=always\n@daily c";
+    let all = parse(text.as_bytes(), Mode { is_classic: true, ..Mode::default() }).lines;
+    let shown = |line: &Line| {
+        (
+            line.options.overlap,
+            line.options.catch_up.map(|it| it.as_secs()),
+            line.options.forbids_rerun,
+        )
+    };
+    let expected = [
+        (Overlap::Allow, Some(60), true),
+        (Overlap::Skip, Some(7200), false),
+        (Overlap::Allow, None, true),
+    ];
+    assert_eq!(Vec::from_iter(all.iter().map(shown)), expected);
+}
+
+#[test]
+fn classic_reads_backslashes_as_debian_does() {
+    let line =
+        parse(br"@daily echo a\\b\%\n%c\\%d%e", Mode { is_classic: true, ..Mode::default() })
+            .lines
+            .remove(0);
+    assert_eq!((&*line.text, &*line.input), (r"echo a\b%\n", "c\\%d\ne\n"));
 }
 
 #[test]

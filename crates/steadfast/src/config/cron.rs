@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use crontab::{Source, parse_name};
+use crontab::{Mode, Source, parse_name};
 use jiff::Timestamp;
 
 use super::calling::{Calling, parse_time};
@@ -18,6 +18,10 @@ pub(crate) struct CronCommand {
     #[arg(value_name = "FILE")]
     crontab: PathBuf,
 
+    /// Behave as cron does: the crontab belongs to this host, user and path, runs may overlap, and none catches up.
+    #[arg(long)]
+    classic: bool,
+
     /// Print each line in words with its next times, and run nothing. It needs no server.
     #[arg(long)]
     pub check: bool,
@@ -26,7 +30,7 @@ pub(crate) struct CronCommand {
     #[arg(long)]
     system: bool,
 
-    /// The crontab's name: files with the same name share their runs. Without one, their content decides.
+    /// The crontab's name: copies of a file with the same name share their runs.
     #[arg(long, value_parser = parse_name)]
     name: Option<String>,
 
@@ -56,7 +60,8 @@ pub(crate) struct CronCommand {
 
 impl CronCommand {
     pub(crate) fn source(&self) -> Source {
-        Source { path: self.crontab.clone(), has_users: self.system, name: self.name.clone() }
+        let mode = Mode { has_users: self.system, is_classic: self.classic, is_in_server: false };
+        Source { path: self.crontab.clone(), mode, name: self.name.clone() }
     }
 }
 
@@ -67,11 +72,15 @@ pub(crate) struct CronFlags {
     #[arg(long, env = "STEADFAST_CRON", value_name = "FILE", help_heading = HEADING)]
     cron: Vec<PathBuf>,
 
+    /// Behave as cron does: the crontab belongs to this host, user and path, runs may overlap, and none catches up.
+    #[arg(long, env = "STEADFAST_CRON_CLASSIC", help_heading = HEADING)]
+    cron_classic: bool,
+
     /// A user follows the times of each line of the crontab, as in /etc/cron.d.
     #[arg(long, env = "STEADFAST_CRON_SYSTEM", help_heading = HEADING)]
     cron_system: bool,
 
-    /// The crontab's name: files with the same name share their runs. Without one, their content decides.
+    /// The crontab's name: copies of a file with the same name share their runs.
     #[arg(long, env = "STEADFAST_CRON_NAME", value_name = "NAME", help_heading = HEADING)]
     #[arg(value_parser = parse_name, requires = "cron")]
     cron_name: Option<String>,
@@ -89,7 +98,12 @@ impl CronFlags {
             let rule = "takes one file; run `steadfast cron FILE` for each further one";
             return Err(FlagError::form("--cron", rule));
         }
-        let (has_users, name) = (self.cron_system, self.cron_name.clone());
-        Ok(self.cron.first().map(|path| Source { path: path.clone(), has_users, name }))
+        let mode =
+            Mode { has_users: self.cron_system, is_classic: self.cron_classic, is_in_server: true };
+        Ok(self.cron.first().map(|path| Source {
+            path: path.clone(),
+            mode,
+            name: self.cron_name.clone(),
+        }))
     }
 }

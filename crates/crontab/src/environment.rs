@@ -1,0 +1,83 @@
+//! The variables that a command gets (docs/reference/crontab.md#environment).
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use crate::runner::{Command, PATH};
+
+pub(crate) const SHELL: &str = "/bin/sh";
+const CLASSIC_PATH: &str = "/usr/bin:/bin";
+/// What Debian's /etc/pam.d/cron has `pam_env` read, in its order.
+const SYSTEM_FILES: [&str; 2] = ["/etc/environment", "/etc/default/locale"];
+/// The prefixes of the variables that Steadfast reads. Any of them may have a secret.
+const OWN_PREFIXES: [&str; 2] = ["STEADFAST_", "TEMPORAL_"];
+const SERVER_PREFIXES: [&str; 5] = ["AWS_", "CASSANDRA_", "INNGEST_", "OTEL_", "PG"];
+/// They describe the user that the command runs as, who may not be that of the runner.
+const PER_USER: [&str; 4] = ["HOME", "LOGNAME", "SHELL", "USER"];
+
+/// A later source replaces an earlier one: the system, cron's defaults, the runner with `env=*`, and the file.
+pub(crate) fn of(command: &Command, user: &str, home: &str) -> BTreeMap<String, String> {
+    let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
+    let mut all = BTreeMap::from([("PATH", PATH), ("USER", user)].map(owned));
+    if command.mode.is_classic {
+        let texts = SYSTEM_FILES
+            .map(|path| String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned());
+        all = texts
+            .iter()
+            .flat_map(|text| text.lines())
+            .filter_map(pam_assignment)
+            .map(owned)
+            .collect();
+        all.extend([owned(("PATH", CLASSIC_PATH))]);
+    }
+    all.extend([("SHELL", SHELL), ("HOME", home)].map(owned));
+    if command.inherits_all {
+        let is_passed =
+            |name: &str| !PER_USER.contains(&name) && !is_withheld(name, command.mode.is_in_server);
+        all.extend(of_runner().filter(|(name, _)| is_passed(name)));
+    }
+    all.extend(command.variables.iter().cloned());
+    // By crontab(5), a file cannot change it.
+    all.extend([owned(("LOGNAME", user))]);
+    all
+}
+
+fn of_runner() -> impl Iterator<Item = (String, String)> {
+    std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+}
+
+fn is_withheld(name: &str, is_in_server: bool) -> bool {
+    let of_server = SERVER_PREFIXES.iter().filter(|_| is_in_server);
+    OWN_PREFIXES.iter().chain(of_server).any(|prefix| name.starts_with(prefix))
+}
+
+/// The variables that `env=*` passes in a runner of its own, but not in a server.
+pub(crate) fn withheld_by_server() -> impl Iterator<Item = String> {
+    of_runner()
+        .map(|(name, _)| name)
+        .filter(|name| is_withheld(name, true) && !is_withheld(name, false))
+}
+
+/// One line, as `pam_env` reads it: nothing is expanded, and `#` begins a comment also between quotes.
+fn pam_assignment(line: &str) -> Option<(&str, &str)> {
+    let line = line.trim_start().split('#').next()?;
+    let (name, value) = line.strip_prefix("export ").unwrap_or(line).split_once('=')?;
+    let is_name =
+        !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_');
+    let unquoted =
+        value.strip_prefix(['"', '\'']).map(|rest| rest.strip_suffix(['"', '\'']).unwrap_or(rest));
+    (is_name && !value.contains('\0')).then(|| (name, unquoted.unwrap_or(value)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_system_file_is_read_as_pam_reads_it() {
+        let lines = ["A=\"a b\"", "export B='$A'", "  C=x#y", "D=", "# E=1", "F G=1", "H"];
+        let found = Vec::from_iter(lines.into_iter().filter_map(pam_assignment));
+        assert_eq!(found, [("A", "a b"), ("B", "$A"), ("C", "x"), ("D", "")]);
+    }
+}
