@@ -66,6 +66,18 @@ pub(super) const USER_NAMESPACES: Need = need(
     ),
 );
 
+/// Debian's cron changes its user and groups, which a user namespace does not allow.
+pub(super) const ROOT: Need =
+    need("root", "unshare --mount true", Source::Manual("run it as root"));
+/// It is only unpacked, so that no service starts.
+pub(super) const DEBIAN_CRON: Need = need(
+    "debian-cron",
+    "test -x target/programs/debian-cron/usr/sbin/cron",
+    Source::Command(
+        "mkdir -p target/programs/debian-cron && cd target/programs/debian-cron && apt-get download cron && dpkg-deb -x cron_*.deb .",
+    ),
+);
+
 pub(super) const POSTGRES: Need = need(
     "postgres",
     r#""${POSTGRES_BIN:+$POSTGRES_BIN/}initdb" --version | grep -E '\) (1[5-9]|[2-9][0-9])'"#,
