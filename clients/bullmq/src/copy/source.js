@@ -114,7 +114,9 @@ class Source {
 
   /** Without `INFO`, it selects one after the other, until Redis has no more or forbids that. */
   async #tryDatabases() {
-    const [own, numbers] = [Number(this.redis.options.db ?? 0), []];
+    const own = Number(this.redis.options.db ?? 0);
+    /** @type {number[]} */
+    const numbers = [];
     for (let number = 0; number < DATABASES_MAX && (await this.redis.select(number).catch(() => false)); number++) {
       if (await this.redis.randomkey().catch(() => true)) numbers.push(number);
     }
