@@ -79,3 +79,14 @@ def test_the_record_takes_over_the_failed_job_of_an_earlier_runner(cron):
     cron.start(cron.write(""))
     assert "an emptied crontab" in cron.errors()
     assert cron.job("crontabs", "describe")["counts"]["failed"] == 0
+
+
+def test_the_problem_of_a_deleted_file_ends_when_a_runner_has_it_at_another_path(cron):
+    path = cron.write(f"{RARELY} true\n")
+    runner = cron.start(path)
+    moved = path.rename(cron.folder / "moved")
+    runner.child.send_signal(signal.SIGHUP)
+    eventually(cron.errors)
+    runner.terminate()
+    cron.start(moved)
+    assert [[file["path"] for file in it["files"]] for it in cron.crontabs().values()] == [[str(moved)]]

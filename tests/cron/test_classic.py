@@ -21,7 +21,7 @@ def test_each_machine_runs_its_own_classic_crontab(cron, machines):
     assert started_on(runners) == [0, 1]
     record = cron.crontabs()["rotate-web2"]
     assert [(file["host"], file["path"]) for file in record["files"]] == [("web2", str(path))]
-    assert record["lines"] == [{"scheduleId": "rotate-web2.logs", "number": 3, "name": "logs", "hasOverlapOption": True}]
+    assert record["lines"] == [{"scheduleId": "rotate-web2.logs", "number": 3, "name": "logs", "hasOverlapOption": True, "hasMail": True}]
     eventually(lambda: cron.crontabs()["rotate-web2"].get("runners") == [f"web2:{runners[1].child.pid}"])
     assert f"line 3 of {path} on web2" in cron.cli("schedule", "show", "rotate-web2.logs").stdout
     assert not cron.problems("CRONTAB_SHARED")
@@ -48,6 +48,22 @@ def test_a_second_machine_is_a_problem_until_a_flag_says_what_is_meant(cron, mac
         cron.start(path, *flags, env=machines.env(host))
     eventually(lambda: not cron.problems("CRONTAB_SHARED"))
     assert (len(cron.ids()), len(cron.ended_runs("crontab.logs"))) == (count, 1)
+
+
+def test_the_lines_of_a_crontab_that_gets_another_name_leave_a_notice(cron):
+    cron.start(cron.write(TEXT), "--classic").terminate()
+    cron.start(cron.write(TEXT), "--name", "shop")
+    assert (cron.ids(), list(cron.crontabs())) == (["shop.logs"], ["shop"])
+    eventually(lambda: [it for it in cron.problems("RECURRING_WORK_REMOVED") if "crontab.logs" in it])
+
+
+def test_a_relative_path_goes_through_the_link_of_the_current_release(cron):
+    current = cron.folder / "current"
+    for release in ("1", "2"):
+        current.unlink(missing_ok=True)
+        current.symlink_to(cron.write(TEXT, f"{release}/my").parent)
+        cron.start("my", "--classic", cwd=current, env={"PWD": str(current)}).terminate()
+    assert cron.ids() == ["my.logs"]
 
 
 def test_two_files_with_one_name_both_run(cron):

@@ -31,7 +31,7 @@ def listed(cron, *flags):
 
 
 def states(cron):
-    return {name: it["state"] for name, it in listed(cron).items()}
+    return {name: it["state"] for name, it in listed(cron, "--removed").items()}
 
 
 @pytest.fixture
@@ -80,6 +80,7 @@ def test_removed_work_keeps_its_history_and_sends_one_notice(night, machines, we
     deploy(night)
     night.job("q", "removeScheduler", id="sweep")
     eventually(lambda: sorted(name for name, state in states(night).items() if state == "removed") == IDS)
+    assert not listed(night).keys() & set(IDS), "a script finds only what exists"
     [run] = json.loads(night.cli("schedule", "show", "crontab.dump", "-o", "json").stdout)["runs"]
     assert run["outcome"] == "succeeded"
     webhook.wait_for("RecurringWorkRemoved", count=len(IDS))

@@ -56,6 +56,13 @@ def test_classic_mails_without_mailto(mailing, smtp):
     assert mails(smtp) == [("ops@example.com", ["hello"])]
 
 
+def test_what_a_child_prints_after_the_run_is_mailed_too(mailing, smtp):
+    mailing.start(write_line(mailing, "(until [ -e go ]; do sleep 0.1; done; echo late) &"), "--classic")
+    mailing.run(LINE)
+    (mailing.folder / "go").touch()
+    assert eventually(lambda: mails(smtp)) == [("ops@example.com", ["late"])]
+
+
 def test_a_recipient_that_the_server_does_not_allow_gets_nothing_and_is_reported(mailing, smtp):
     mailing.start(write_line(mailing, "echo hello", variables="MAILTO=eve@example.org,ada@example.org,eve@sub.example.net"))
     log = mailing.log(mailing.run(LINE))
@@ -75,6 +82,8 @@ def test_output_that_cannot_be_mailed_raises_an_alert(tmp_path, smtp_flags):
         summary = webhook.wait_for("OutputNotMailed")["summary"]
         assert "connection refused" in summary and "line 4 of" in summary
         assert "nobody will hear" not in runner.log()
+        write_line(cron, "echo connection refused", variables='MAILTO=""')
+        webhook.wait_for("OutputNotMailed", "resolved")
 
 
 def test_a_start_and_status_say_that_alerts_reach_nobody(cron):

@@ -209,7 +209,7 @@ def test_a_line_without_a_runner_says_how_to_start_one(cron):
         # A server that has just started still expects its workers.
         eventually(lambda: "is stuck: no runner" in said(cron, "crontab.a"), every=0.5)
         why = said(cron, "crontab.a")
-        assert "Start the runner with steadfast cron FILE" in why and "worker" not in why
+        assert f"Start the runner with steadfast cron {cron.folder}/crontab" in why and "worker" not in why
         assert "steadfast cron FILE" in said(cron, "--job-queue", "cron-crontab")
         cron.start(path)
         assert (waiter.child.wait(PATIENCE), waiter.log().count("Waiting")) == (0, 1)

@@ -37,7 +37,7 @@ def test_a_record_and_its_problems_outlast_a_kill_until_it_is_deleted(tmp_path):
         ("ReportCrontab", "a.b", {"file": FILE}, 400),
         ("ReportCrontab", "my", {}, 400),
         ("MailCrontabOutput", "unknown", OUTPUT, 404),
-        ("MailCrontabOutput", "my", OUTPUT | {"recipients": ["a@example.com"] * 51}, 400),
+        ("MailCrontabOutput", "my", OUTPUT | {"recipients": ["a@example.com"] * 2000}, 400),
     ],
 )
 def test_a_wrong_request_stores_nothing(rpc, name, body, status):

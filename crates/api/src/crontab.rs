@@ -58,9 +58,12 @@ pub(crate) async fn list(
     });
     let crontabs =
         stream::iter(Vec::from_iter(described)).buffered(CALLS_AT_A_TIME).try_collect().await?;
+    let lacks_local_mail =
+        !frontend.alerting.mailer.as_ref().is_some_and(|it| it.has_local_recipients());
     Ok(own::ListCrontabsResponse {
         crontabs,
         lacks_alert_receiver: !frontend.alerting.has_receiver,
+        lacks_local_mail,
     })
 }
 
@@ -123,7 +126,9 @@ pub(crate) async fn delete(
     check_name(&request.name)?;
     let is_its_line =
         |work: &RecurringWork| work.place.as_ref().is_some_and(|it| it.crontab == request.name);
-    frontend.node.removed_work.forget(namespace.id, is_its_line).await?;
+    if !request.keeps_removed_lines {
+        frontend.node.removed_work.forget(namespace.id, is_its_line).await?;
+    }
     let has_existed = frontend.node.crontabs.delete(namespace.id, &request.name).await?;
     frontend.wake_alerts(namespace.id);
     Ok(own::DeleteCrontabResponse { has_existed })
@@ -135,10 +140,8 @@ pub(crate) async fn mail(
     let own::MailCrontabOutputRequest { name, schedule_id, run_id, host, user, recipients, .. } =
         &request;
     let texts = [schedule_id, run_id, host, user].into_iter().chain(recipients);
-    if recipients.len() > RECIPIENTS_MAX || texts.map(String::len).sum::<usize>() > TEXT_BYTES_MAX {
-        return Err(WireError::invalid(
-            "A mail has at most 50 recipients, and 16 KiB besides its output.",
-        ));
+    if texts.map(String::len).sum::<usize>() > TEXT_BYTES_MAX {
+        return Err(WireError::invalid("A mail has at most 16 KiB besides its output."));
     }
     let unknown =
         || WireError::not_found(format!("There is no crontab {:?}.", text::cut(name, 100)));
@@ -173,6 +176,9 @@ async fn send(
     // Without `MAILTO`, cron also discards the output on a machine that has no mail.
     if recipients.is_empty() && !mailer.is_some_and(|it| it.has_local_recipients()) {
         return Ok(());
+    }
+    if recipients.len() > RECIPIENTS_MAX {
+        return Err(format!("MAILTO has more than {RECIPIENTS_MAX} recipients"));
     }
     let line = crontab.lines.iter().find(|line| line.schedule_id == *schedule_id);
     let place = line

@@ -32,9 +32,14 @@ pub(crate) fn warnings(lines: &[Line]) -> Vec<Remark> {
 
 fn guard(line: &Line, script: &Script) -> Option<String> {
     let Guard { program, exit_codes } = script.guard()?;
+    let more = if program.starts_with("flock") {
+        ", with a timeout, or a run that hangs with the lock goes unnoticed"
+    } else {
+        ""
+    };
     (line.options.exit_codes.is_empty() && !line.is_for_start()).then(|| {
         format!(
-            "`{program}` can end this line with an exit code other than 0, which fails the run; if that is no failure, write `# steadfast: exit-codes={exit_codes}` above the line"
+            "`{program}` can end this line with an exit code other than 0, which fails the run; if that is no failure, write `# steadfast: exit-codes={exit_codes}` above the line{more}"
         )
     })
 }
@@ -46,10 +51,11 @@ fn missing_variables(line: &Line, script: &Script) -> Vec<String> {
     if missing.is_empty() {
         return Vec::new();
     }
-    let given = environment::of(&line.command(), "", "");
+    let given = environment::of(line.mode, line.options.inherits_all, &line.variables, ("", ""));
     let has_bash = given.get("SHELL").is_some_and(|shell| shell.ends_with("bash"))
         || line.text.contains("bash ");
-    missing.retain(|name| !given.contains_key(*name) && !(has_bash && OF_BASH.contains(name)));
+    missing.retain(|name| !given.contains_key(*name));
+    missing.retain(|name| !has_bash || !OF_BASH.contains(name));
     let remedy = |name: &str| match OF_BASH.contains(&name) {
         true => "only bash sets it, so write SHELL=/bin/bash above the line".to_owned(),
         false => {

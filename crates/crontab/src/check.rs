@@ -24,6 +24,9 @@ pub struct Report {
 #[serde(rename_all = "camelCase")]
 struct Described {
     line: usize,
+    name: String,
+    /// Empty for the user of the command, and `None` without mail.
+    mail_to: Option<Vec<String>>,
     times: String,
     time_zone: String,
     when: String,
@@ -67,6 +70,8 @@ fn describe(line: &Line, default_zone: &str, after_ns: i64, count: usize) -> Des
     let next = cron.iter().flat_map(|cron| cron.times_after(after_ns));
     Described {
         line: line.number,
+        name: line.name(),
+        mail_to: line.mail_rule().filter(|_| !line.is_for_start()).map(|rule| rule.recipients),
         times: line.times.clone(),
         time_zone: name.to_owned(),
         when: cron.as_ref().map_or_else(|| "when the runner starts".to_owned(), |it| it.when()),
@@ -95,6 +100,10 @@ impl fmt::Display for Report {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         for line in &self.lines {
             writeln!(out, "line {}: {}\n  command  {}", line.line, line.when, line.command)?;
+            writeln!(out, "  name     {}", line.name)?;
+            if let Some(recipients) = line.mail_to.as_ref().filter(|it| !it.is_empty()) {
+                writeln!(out, "  mail     {}", recipients.join(", "))?;
+            }
             if !line.input.is_empty() {
                 writeln!(out, "  input    {:?}", line.input)?;
             }
@@ -111,9 +120,13 @@ impl fmt::Display for Report {
             }
             writeln!(out)?;
         }
-        match self.has_errors() {
-            true => Ok(()),
-            false => writeln!(out, "{}, no mistakes", text::counted(self.lines.len(), "line")),
+        let lines = text::counted(self.lines.len(), "line");
+        match (self.has_errors(), self.warnings.len()) {
+            (true, _) => Ok(()),
+            (false, 0) => writeln!(out, "{lines}, no mistakes"),
+            (false, count) => {
+                writeln!(out, "{lines}, no mistakes, {}", text::counted(count, "warning"))
+            }
         }
     }
 }

@@ -3,23 +3,31 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use crate::runner::{Command, PATH};
+use crate::mode::Mode;
 
 pub(crate) const SHELL: &str = "/bin/sh";
+pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const CLASSIC_PATH: &str = "/usr/bin:/bin";
 /// What Debian's /etc/pam.d/cron has `pam_env` read, in its order.
 const SYSTEM_FILES: [&str; 2] = ["/etc/environment", "/etc/default/locale"];
 /// The prefixes of the variables that Steadfast reads. Any of them may have a secret.
 const OWN_PREFIXES: [&str; 2] = ["STEADFAST_", "TEMPORAL_"];
 const SERVER_PREFIXES: [&str; 5] = ["AWS_", "CASSANDRA_", "INNGEST_", "OTEL_", "PG"];
+/// In any letter case. The address of a proxy may have a password.
+const PROXIES: [&str; 3] = ["ALL_PROXY", "HTTP_PROXY", "HTTPS_PROXY"];
 /// They describe the user that the command runs as, who may not be that of the runner.
 const PER_USER: [&str; 4] = ["HOME", "LOGNAME", "SHELL", "USER"];
 
 /// A later source replaces an earlier one: the system, cron's defaults, the runner with `env=*`, and the file.
-pub(crate) fn of(command: &Command, user: &str, home: &str) -> BTreeMap<String, String> {
+pub(crate) fn of(
+    mode: Mode,
+    inherits_all: bool,
+    of_file: &[(String, String)],
+    (user, home): (&str, &str),
+) -> BTreeMap<String, String> {
     let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
     let mut all = BTreeMap::from([("PATH", PATH), ("USER", user)].map(owned));
-    if command.mode.is_classic {
+    if mode.is_classic {
         let texts = SYSTEM_FILES
             .map(|path| String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned());
         all = texts
@@ -31,12 +39,12 @@ pub(crate) fn of(command: &Command, user: &str, home: &str) -> BTreeMap<String, 
         all.extend([owned(("PATH", CLASSIC_PATH))]);
     }
     all.extend([("SHELL", SHELL), ("HOME", home)].map(owned));
-    if command.inherits_all {
+    if inherits_all {
         let is_passed =
-            |name: &str| !PER_USER.contains(&name) && !is_withheld(name, command.mode.is_in_server);
+            |name: &str| !PER_USER.contains(&name) && !is_withheld(name, mode.is_in_server);
         all.extend(of_runner().filter(|(name, _)| is_passed(name)));
     }
-    all.extend(command.variables.iter().cloned());
+    all.extend(of_file.iter().cloned());
     // By crontab(5), a file cannot change it.
     all.extend([owned(("LOGNAME", user))]);
     all
@@ -50,6 +58,7 @@ fn of_runner() -> impl Iterator<Item = (String, String)> {
 fn is_withheld(name: &str, is_in_server: bool) -> bool {
     let of_server = SERVER_PREFIXES.iter().filter(|_| is_in_server);
     OWN_PREFIXES.iter().chain(of_server).any(|prefix| name.starts_with(prefix))
+        || (is_in_server && PROXIES.iter().any(|proxy| proxy.eq_ignore_ascii_case(name)))
 }
 
 /// The variables that `env=*` passes in a runner of its own, but not in a server.

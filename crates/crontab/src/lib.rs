@@ -15,6 +15,7 @@ mod digest;
 mod environment;
 mod error;
 mod line;
+mod mode;
 #[cfg_attr(windows, path = "runner/unsupported.rs")]
 pub mod runner;
 mod server;
@@ -28,7 +29,7 @@ mod zone;
 
 pub use self::check::{Report, check};
 pub use self::error::Error;
-pub use self::line::Mode;
+pub use self::mode::Mode;
 pub use self::server::Server;
 pub use self::service::{Control, Service};
 pub use self::source::Source;

@@ -8,24 +8,12 @@ use due_times::SpecError;
 use due_times::cron::Cron;
 
 use crate::digest::Digest;
+use crate::mode::Mode;
 use crate::runner::{Command, MailRule};
 use crate::shell::Script;
 
 /// Stands for a program whose name cannot be told.
 pub(crate) const NO_PROGRAM: &str = "line";
-/// A run that begins within this time is on time. A later one catches up.
-pub(crate) const ON_TIME: Duration = Duration::from_secs(60);
-
-/// How the lines of a file are read and run.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Mode {
-    /// A user follows the times, as in /etc/cron.d.
-    pub has_users: bool,
-    /// All is as in Debian's cron, unless an option says otherwise.
-    pub is_classic: bool,
-    /// The runner has the variables of a server.
-    pub is_in_server: bool,
-}
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Line {
@@ -82,12 +70,15 @@ impl Line {
     }
 
     /// Without `MAILTO`, only cron's own behaviour is to mail.
-    fn mail_rule(&self) -> Option<MailRule> {
+    pub(crate) fn mail_rule(&self) -> Option<MailRule> {
         let rule = |recipients| MailRule { recipients, only_failures: self.mails_only_failures };
         let Some((_, list)) = self.variables.iter().find(|(name, _)| name == "MAILTO") else {
             return self.mode.is_classic.then(|| rule(Vec::new()));
         };
-        let recipients = list.split([',', ';', ' ', '\t']).filter(|it| !it.is_empty());
+        let entries = list.split(" #").next().unwrap_or_default().split([',', ';']);
+        let addresses = entries.map(|entry| entry.split(['<', '>']).nth(1).unwrap_or(entry));
+        let recipients =
+            addresses.flat_map(str::split_whitespace).map(|it| it.trim_end_matches("@localhost"));
         Some(rule(recipients.map(str::to_owned).collect())).filter(|it| !it.recipients.is_empty())
     }
 
@@ -128,6 +119,13 @@ pub(crate) fn is_name(text: &str) -> bool {
     text.len() <= 100
         && text.starts_with(char::is_alphanumeric)
         && text.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter))
+}
+
+/// A text with only what a crontab's name may have.
+pub(crate) fn name_part(text: &str) -> String {
+    text.replace(|letter: char| !letter.is_alphanumeric() && letter != '_', "-")
+        .trim_matches('-')
+        .to_owned()
 }
 
 /// What the comments of the form `# steadfast: attempts=3` say.

@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 
 use crate::digest::Digest;
 use crate::error::Error;
-use crate::line::{Line, Mode};
+use crate::line::Line;
+use crate::mode::Mode;
 use crate::syntax::{self, Parsed, Remark};
-use crate::{advice, runner, zone};
+use crate::{advice, environment, runner, zone};
 
 const BYTES_MAX: u64 = 16 << 20;
 
@@ -101,7 +102,9 @@ pub(crate) fn obstacles(lines: &[Line]) -> Vec<Remark> {
         }
         for name in &line.options.env {
             if variables.insert(name) && std::env::var(name).is_err() {
-                let message = format!("env={name}: this process has no such variable");
+                let message = format!(
+                    "env={name}: this process has no such variable; env=* passes all that it has"
+                );
                 found.push(Remark { line: line.number, message });
             }
         }
@@ -151,6 +154,6 @@ fn point_out_shells(Parsed { lines, warnings, .. }: &mut Parsed) {
 fn is_program(word: &str, line: &Line) -> bool {
     let own = line.variables.iter().find(|(name, _)| name == "PATH");
     let own = own.map_or("", |(_, value)| value.as_str());
-    let all = format!("{own}:{}:{}", runner::PATH, std::env::var("PATH").unwrap_or_default());
+    let all = format!("{own}:{}:{}", environment::PATH, std::env::var("PATH").unwrap_or_default());
     all.split(':').any(|folder| !folder.is_empty() && Path::new(folder).join(word).is_file())
 }

@@ -17,7 +17,9 @@ mod recurring;
 
 pub use job_names::{job_queue, task_queue_of};
 pub use json::bounded as bounded_list;
-pub use recurring::{CRONTAB_QUEUE_PREFIX, GRACE_PERIODS, GRACE_PERIODS_IN_WORDS};
+pub use recurring::{
+    COMMAND_WAITS, CRONTAB_QUEUE_PREFIX, GRACE_PERIODS, GRACE_PERIODS_IN_WORDS, NOT_BEGUN,
+};
 
 include!(concat!(env!("OUT_DIR"), "/api.rs"));
 include!(concat!(env!("OUT_DIR"), "/methods.rs"));

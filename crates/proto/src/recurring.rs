@@ -18,6 +18,10 @@ pub const GRACE_PERIODS: RangeInclusive<Duration> =
 pub const GRACE_PERIODS_IN_WORDS: &str = "between 1 second and 366 days";
 /// The line `CRONTAB.NAME` adds its jobs to the queue `cron-CRONTAB`.
 pub const CRONTAB_QUEUE_PREFIX: &str = "cron-";
+/// The progress, as JSON, of a line's job that a runner has taken, but whose command has not begun.
+pub const COMMAND_WAITS: &str = "\"waits\"";
+/// The error of a scheduled job that has timed out before it began. Its schedule counts the run as missed.
+pub const NOT_BEGUN: &str = "it could not begin in time";
 
 impl RecurringKind {
     pub const ALL: [Self; 4] =

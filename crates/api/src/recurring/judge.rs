@@ -49,6 +49,15 @@ pub(super) fn add_places(frontend: &Frontend, namespace: &Namespace, all: &mut [
         for line in &record.lines {
             if let Some(work) = by_id.remove(&line.schedule_id) {
                 work.place = Some(crontab::place_of(&record, line));
+                let unmailed = record.unmailed.iter().find(|it| it.schedule_id == line.schedule_id);
+                if let Some(it) =
+                    unmailed.filter(|it| frontend.node.clock.now() < crontab::unmailed_until(it))
+                {
+                    work.warnings.push(format!(
+                        "The output of the run {} was not mailed, because {}.",
+                        it.run_id, it.error
+                    ));
+                }
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use base::sync::{Mutex, lock};
 use engine::Namespace;
@@ -15,6 +16,7 @@ use proto::steadfast::api::v1::{
 };
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::EventType;
+use proto::{COMMAND_WAITS, CRONTAB_QUEUE_PREFIX};
 use uuid::Uuid;
 
 use super::time_of;
@@ -22,6 +24,8 @@ use crate::api::GetWorkflowExecutionHistoryRequest;
 use crate::own_call::call;
 use crate::{Frontend, WireError};
 
+/// A runner marks a job whose command must wait this soon after it has taken it.
+const WAIT_MARKED_WITHIN: Duration = Duration::from_secs(30);
 const BEGUN_MAX: usize = 50_000;
 /// A workflow with more events, such as signals, counts as begun.
 const EVENTS_READ: i32 = 20;
@@ -81,11 +85,10 @@ async fn has_begun(
 ) -> Result<Option<bool>, WireError> {
     let name = namespace.name.to_string();
     if run.is_job() {
-        let due_by = frontend.node.clock.now().before(LATE_AFTER).millis();
         let job = job_of(frontend, namespace, run).await?;
-        let job =
-            job.filter(|job| job.attempts_started > 0 || job.due_at.is_none_or(|at| at <= due_by));
-        return Ok(job.map(|job| job.attempts_started > 0 || job.finished_at.is_some()));
+        return Ok(
+            job.and_then(|job| has_job_begun(&job, &run.job_queue, frontend.node.clock.now()))
+        );
     }
     if kind == RecurringKind::CronFunction {
         let request = DescribeFunctionRunRequest {
@@ -114,12 +117,24 @@ async fn has_begun(
     ))
 }
 
+fn has_job_begun(job: &Job, queue: &str, now: Timestamp) -> Option<bool> {
+    if job.attempts_started == 0 && job.finished_at.is_none() {
+        return job.due_at.is_none_or(|at| at <= now.before(LATE_AFTER).millis()).then_some(false);
+    }
+    if !queue.starts_with(CRONTAB_QUEUE_PREFIX) {
+        return Some(true);
+    }
+    let waits = job.progress.as_ref().is_some_and(|it| it.text == COMMAND_WAITS);
+    let may_yet_wait = job.started_at > Some(now.before(WAIT_MARKED_WITHIN).millis());
+    if waits { Some(false) } else { (!may_yet_wait).then_some(true) }
+}
+
 pub(super) async fn job_of(
     frontend: &Frontend,
     namespace: &Arc<Namespace>,
     run: &RecurringRun,
 ) -> Result<Option<Job>, WireError> {
-    let get = Get { ids: vec![run.id.clone()], is_brief: true, ..Get::default() };
+    let get = Get { ids: vec![run.id.clone()], ..Get::default() };
     let operation = Operation {
         queue: run.job_queue.clone(),
         kind: Some(operation::Kind::Get(get)),

@@ -1,17 +1,19 @@
 //! One attempt of a job: wait until its line is free, run the command, send the log, and report the end.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    Complete, Fail, Get, Job, JobId, Log, Postpone, Refusal, Release, outcome,
+    Complete, Fail, Get, Job, JobId, Json, Log, Postpone, Progress, Refusal, Release, outcome,
 };
+use proto::{COMMAND_WAITS, NOT_BEGUN};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::catch_up::await_earlier_runs;
+use super::catch_up::{CATCHES_UP, Expired};
 use super::command::{Command, Stop};
 use super::link::LineState;
 use super::lock::{LOCK, Lock};
@@ -38,7 +40,8 @@ const LOG_EVERY: Duration = Duration::from_millis(200);
 const ENTRY_BYTES: usize = 8000;
 
 pub(super) async fn run(worker: Arc<Worker>, job: Job, lock: Lock) {
-    let attempt = Attempt { worker: &worker, job: &job, lock };
+    let is_marked = AtomicBool::new(is_marked_as_waiting(&job));
+    let attempt = Attempt { worker: &worker, job: &job, lock, is_marked };
     let turn = tokio::select! {
         biased;
         () = attempt.lock.lost() => return,
@@ -75,6 +78,12 @@ struct Attempt<'a> {
     worker: &'a Arc<Worker>,
     job: &'a Job,
     lock: Lock,
+    /// Whether the job's progress says that its command has not begun.
+    is_marked: AtomicBool,
+}
+
+fn is_marked_as_waiting(job: &Job) -> bool {
+    job.progress.as_ref().is_some_and(|it| it.text == COMMAND_WAITS)
 }
 
 /// The right to run a line.
@@ -89,10 +98,24 @@ impl Attempt<'_> {
     /// The error is the report about a job that does not run here now.
     async fn await_turn(&self) -> Result<Turn, Box<Kind>> {
         let (worker, job) = (self.worker, self.job);
-        await_earlier_runs(worker, job, |id| {
-            self.note(&format!("the run catches up after {id}, which was due earlier"))
-        })
-        .await;
+        let is_late = worker.backlog.is_late(job);
+        if is_late {
+            self.mark_as_waiting();
+        }
+        let on_wait =
+            |id: &str| self.note(&format!("the run catches up after {id}, which was due earlier"));
+        if let Err(Expired) = worker.backlog.await_earlier_runs(job, on_wait).await {
+            let (id, token, error) =
+                (job.id.clone(), Some(self.lock.token()), NOT_BEGUN.to_owned());
+            return Err(Box::new(Kind::Fail(Fail {
+                id,
+                token,
+                error,
+                is_timeout: true,
+                no_retry: true,
+                ..Fail::default()
+            })));
+        }
         let began = Instant::now();
         loop {
             self.lock.settled().await;
@@ -103,7 +126,19 @@ impl Attempt<'_> {
                 && let Some(locked) = file.lock_for(&AttemptId::of(job)).await
                 && self.lock.is_certain()
             {
-                return Ok(Turn { command, place, file, locked });
+                if !self.is_marked.load(Ordering::Relaxed) {
+                    return Ok(Turn { command, place, file, locked });
+                }
+                // The call may take long, so the file is unlocked, and all is checked again.
+                drop((place, locked));
+                drop(
+                    worker
+                        .reports
+                        .send(self.progress(if is_late { CATCHES_UP } else { "0" }))
+                        .await,
+                );
+                self.is_marked.store(false, Ordering::Relaxed);
+                continue;
             }
             if command.may_overlap || began.elapsed() > LOCK {
                 return Err(Box::new(self.postpone("an earlier command of this line still runs")));
@@ -137,7 +172,23 @@ impl Attempt<'_> {
         Kind::Postpone(Postpone { id, token: Some(self.lock.token()), delay_ms })
     }
 
+    /// The server then reports the run as late, and a stall does not count as an interrupted command.
+    fn mark_as_waiting(&self) {
+        let is_new = self.job.attempts_started == 1 || is_marked_as_waiting(self.job);
+        if is_new && !self.is_marked.swap(true, Ordering::Relaxed) {
+            drop(self.worker.reports.send(self.progress(COMMAND_WAITS)));
+        }
+    }
+
+    fn progress(&self, json: &str) -> Kind {
+        Kind::Progress(Progress {
+            id: self.job.id.clone(),
+            progress: Some(Json { text: json.to_owned() }),
+        })
+    }
+
     fn postpone(&self, reason: &str) -> Kind {
+        self.mark_as_waiting();
         if self.job.attempts_started.is_power_of_two() {
             tracing::warn!("{}: waits, because {reason}", self.job.name.escape_debug());
         }
@@ -184,15 +235,18 @@ impl Attempt<'_> {
                 End::Failed(error)
             }
         };
-        let token = self.lock.token();
+        let (token, has_succeeded) = (self.lock.token(), end == End::Succeeded);
         drop(self);
         report(worker, &file, &job.id, token, end).await;
+        if has_succeeded {
+            worker.backlog.succeeded(&job.id);
+        }
     }
 
     /// Whether this attempt has lost a runner before. The count of stalls includes those of earlier attempts.
     async fn has_stalled(&self) -> bool {
         if self.job.stalled_count == 0 || self.job.attempts_made == 0 {
-            return self.job.stalled_count > 0;
+            return self.job.stalled_count > 0 && !is_marked_as_waiting(self.job);
         }
         let get = Get { ids: vec![self.job.id.clone()], ..Get::default() };
         let Some(outcome::Kind::Jobs(mut found)) =
@@ -235,7 +289,10 @@ impl Attempt<'_> {
             self.lock.lost().await;
             LOCK_LOST
         };
-        let end = process.run(&mut output, interrupted).await;
+        let (end, rest) = process.run(&mut output, interrupted).await;
+        if let Some((rest, mail)) = rest.zip(Mail::of(&command, &job.name, &end, String::new())) {
+            tokio::spawn(mail.send_rest(rest, worker.link.another(), job.id.clone()));
+        }
         end.print(&job.name, began.elapsed());
         let mail = output.into_copy().and_then(|copy| Mail::of(&command, &job.name, &end, copy));
         let ended = Record { end: Some(end), mail, token: self.lock.token(), ..record };

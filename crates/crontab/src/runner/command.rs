@@ -8,7 +8,7 @@ use std::time::Duration;
 use due_times::cron::Cron;
 use tokio::sync::watch;
 
-use crate::line::Mode;
+use crate::mode::Mode;
 
 /// What one line runs. All of it comes from this machine.
 #[derive(Clone, Debug, Default)]
@@ -47,6 +47,8 @@ pub(crate) struct MailRule {
 pub(crate) struct DueTimes {
     pub cron: Cron,
     pub jitter: Duration,
+    /// How long after its time a run may begin.
+    pub catch_up: Option<Duration>,
     /// The line's place in the file.
     pub number: usize,
 }

@@ -18,9 +18,8 @@ use tokio::time::sleep;
 
 use super::command::Error;
 use super::session::{Identity, KILL_AFTER, Session};
-use crate::environment::SHELL;
+use crate::environment::{PATH, SHELL};
 
-pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// A command needs up to five while it starts.
 const OPEN_FILES: u64 = 8192;
 const STARTS_MAX: usize = 4;

@@ -10,7 +10,7 @@ use tonic::{Code, Status};
 
 use super::command::Command;
 use super::link::{Link, RETRY};
-use super::process::End;
+use super::process::{End, Rest};
 use super::user::own_user;
 
 /// The server may have sent the mail before its call failed, so repeats become rare.
@@ -43,6 +43,14 @@ impl Mail {
             recipients: rule.recipients.clone(),
             output,
         })
+    }
+
+    /// Cron also mails what children in the background print. It gets a mail of its own, because the run has ended.
+    pub(super) async fn send_rest(self, rest: Rest, link: Link, run_id: String) {
+        let Some(output) = rest.text().await else { return };
+        if let Err(error) = (Self { output, ..self }).send(&link, &run_id).await {
+            tracing::warn!("{run_id}: the output of its children is not mailed, because {error}");
+        }
     }
 
     /// Repeats the call until the server decides. The error says, for people, why a recipient has not got the mail.

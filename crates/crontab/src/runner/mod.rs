@@ -34,7 +34,6 @@ use uuid::Uuid;
 pub(crate) use self::command::{Command, Commands, DueTimes, MailRule};
 pub use self::command::{Error, Stop};
 pub use self::host::Host;
-pub(crate) use self::host::PATH;
 use self::link::{Link, RETRY};
 use self::lock::{GRACE, LOCK, Lock};
 use self::output::Output;
@@ -181,7 +180,7 @@ pub(crate) async fn run_at_start(
     let began = Instant::now();
     tracing::info!("{name}: started");
     // The lines end when the output is dropped.
-    let run = async move { process.run(&mut output, stopped).await };
+    let run = async move { process.run(&mut output, stopped).await.0 };
     let (end, ()) = tokio::join!(run, print);
     end.print(&name, began.elapsed());
 }

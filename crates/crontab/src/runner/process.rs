@@ -1,6 +1,5 @@
 //! Runs one command to its end.
 
-use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd as _;
 use std::sync::Arc;
@@ -16,10 +15,11 @@ use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::{sleep, timeout};
 
 use super::command::{Command, Error};
-use super::host::{Host, PATH, reap};
+use super::host::{Host, reap};
 use super::output::Output;
 use super::session::Session;
 use super::user::Account;
+use crate::environment::PATH;
 
 /// The first line of the input lets the command begin. So none runs that the watchdog and the pid file do not know.
 const PRELUDE: &str = r#"read -r _ || exit; ulimit -S -n "$1" 2>/dev/null; cd "$HOME" 2>/dev/null || cd "$2" || exit; unset OLDPWD; exec "$SHELL" -c "$3""#;
@@ -103,12 +103,12 @@ impl Process {
         Ok(Self { session, host, command, input, printed, exits })
     }
 
-    /// `interrupted` gives a reason to end the command.
+    /// `interrupted` gives a reason to end the command. Also returns what children in the background go on to print.
     pub(super) async fn run(
         self,
         output: &mut Output,
         interrupted: impl Future<Output = &'static str>,
-    ) -> End {
+    ) -> (End, Option<Rest>) {
         let Self { session, host, command, mut input, mut printed, exits } = self;
         let text = format!("\n{}", command.input);
         // A command need not read its input.
@@ -122,11 +122,15 @@ impl Process {
             never = exchange => never,
         };
         host.forget(session);
-        if timeout(LINGER, read(&mut printed, |bytes| output.push(bytes))).await.is_err()
-            && let Err(error) = discard_rest(&host, printed)
-        {
-            tracing::warn!("nothing reads the output of a child in the background: {error}");
-        }
+        let is_open =
+            timeout(LINGER, read(&mut printed, |bytes| output.push(bytes))).await.is_err();
+        let rest = is_open.then(|| relay_rest(&host, printed)).and_then(|relayed| {
+            relayed
+                .inspect_err(|error| {
+                    tracing::warn!("nothing reads the output of a child in the background: {error}")
+                })
+                .ok()
+        });
         let last_words = output.finish();
         match &mut end {
             End::Failed(error) | End::TimedOut(error) if !last_words.is_empty() => {
@@ -135,23 +139,40 @@ impl Process {
             End::Interrupted(why) => output.note(&format!("the command was ended, because {why}")),
             _ => {}
         }
-        end
+        (end, rest)
+    }
+}
+
+/// What the children of a command print after its end. If this is dropped, their output is discarded.
+pub(super) struct Rest(pipe::Receiver);
+
+impl Rest {
+    /// Waits until all of them have closed their output. `None` if they have printed nothing.
+    pub(super) async fn text(mut self) -> Option<String> {
+        let (mut output, _) = Output::new(true);
+        read(&mut self.0, |bytes| output.push(bytes)).await;
+        output.finish();
+        output.into_copy()
     }
 }
 
 /// As with cron, a child in the background lives on. A closed pipe would kill it, so its reader must outlive the runner.
-fn discard_rest(host: &Host, printed: pipe::Receiver) -> io::Result<()> {
-    let (rest, nowhere) =
-        (printed.into_blocking_fd()?, File::options().write(true).open("/dev/null")?);
-    let (script, variables) = ("cat || while read -r _; do :; done", [format!("PATH={PATH}")]);
-    let Session(reader) =
-        host.shells.start(script, &[], &variables, rest.as_raw_fd(), nowhere.as_raw_fd())?;
+fn relay_rest(host: &Host, printed: pipe::Receiver) -> io::Result<Rest> {
+    let (rest, (relayed, writes)) = (printed.into_blocking_fd()?, io::pipe()?);
+    let script = "exec 2>/dev/null; cat || cat >/dev/null || while read -r _; do :; done";
+    let Session(reader) = host.shells.start(
+        script,
+        &[],
+        &[format!("PATH={PATH}")],
+        rest.as_raw_fd(),
+        writes.as_raw_fd(),
+    )?;
     tokio::spawn(async move {
         while matches!(reap(reader), Ok(None)) {
             sleep(LINGER).await;
         }
     });
-    Ok(())
+    pipe::Receiver::from_owned_fd(relayed.into()).map(Rest)
 }
 
 async fn supervise(

@@ -12,8 +12,6 @@ pub(crate) use self::command::{Command, Commands, DueTimes, MailRule};
 pub use self::command::{Error, Stop};
 use crate::server::Server;
 
-pub(crate) const PATH: &str = "";
-
 /// None can exist, so nothing that needs one is ever called.
 pub enum Host {}
 

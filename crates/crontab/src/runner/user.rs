@@ -59,7 +59,12 @@ impl Account {
 
     /// As `NAME=value`.
     pub(super) fn variables(&self, command: &Command) -> Vec<String> {
-        let all = environment::of(command, &self.name, &self.home);
+        let all = environment::of(
+            command.mode,
+            command.inherits_all,
+            &command.variables,
+            (&self.name, &self.home),
+        );
         all.iter().map(|(name, value)| format!("{name}={value}")).collect()
     }
 

@@ -55,6 +55,7 @@ impl Worker {
         let worker = Arc::new(Self {
             host,
             name: format!("{hostname}:{}", std::process::id()),
+            backlog: Backlog::new(link.another(), commands.clone()),
             commands,
             stop,
             machine: pid_files.machine(&hostname),
@@ -63,7 +64,6 @@ impl Worker {
             reports: Batcher::start(link.another(), background),
             logs: Batcher::start(link.another(), background),
             started_at: Instant::now(),
-            backlog: Backlog::default(),
             is_alone: AtomicBool::new(true),
             places: Mutex::default(),
         });

@@ -7,9 +7,9 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::cut::Ending;
-use super::place::name_part;
 use super::plan::Likeness;
 use crate::digest::Digest;
+use crate::line::name_part;
 
 /// How many earlier versions a crontab remembers, and how many files without a runner.
 const REMEMBERED_MAX: usize = 20;
@@ -78,8 +78,8 @@ pub(super) struct Candidate<'a> {
     pub is_empty: bool,
     /// From `--name`.
     pub name: Option<&'a str>,
-    /// From `--classic` without `--name`.
-    pub belongs_to_its_place: bool,
+    /// `USER@HOST`. With `--classic` and no `--name`, it is the file's host.
+    pub account: &'a str,
     /// The name for a new crontab.
     pub stem: &'a str,
     /// The crontab that this runner has had so far.
@@ -116,22 +116,45 @@ enum Entry {
 type Decided = Result<(String, Entry), Undecided>;
 
 impl Candidate<'_> {
-    /// Enters the file, and returns the name of its crontab. Changes nothing if it is undecided, or if all is as before.
+    /// Enters the file, and returns the name of its crontab. Changes nothing if all is as before. If it is undecided, the caller drops `all`.
     pub(super) fn settle(&self, all: &mut Crontabs) -> Result<String, Undecided> {
+        if !self.belongs_to_its_place() {
+            self.undo_classic(all)?;
+        }
         let (name, entry) = match (self.home(all), self.name, self.former(all)) {
             (Some(home), ..) if self.is_edited => (home, Entry::Edit),
             (Some(home), ..) => (home, Entry::Copy),
-            (None, ..) if self.belongs_to_its_place => self.by_place(all)?,
+            (None, ..) if self.belongs_to_its_place() => self.by_place(all)?,
             (None, Some(name), former) => self.by_name(all, name, former)?,
             (None, None, Some(former)) => self.after_edit(all, former)?,
             (None, None, None) => self.as_newcomer(all)?,
         };
         let new = || Crontab {
-            is_named: self.name.is_some() || self.belongs_to_its_place,
+            is_named: self.name.is_some() || self.belongs_to_its_place(),
             ..Crontab::default()
         };
         self.enter(all.entry(name.clone()).or_insert_with(new), entry);
         Ok(name)
+    }
+
+    fn belongs_to_its_place(&self) -> bool {
+        self.file.host == self.account
+    }
+
+    /// A file that has had `--classic` takes its crontab along, as if it had never had the flag.
+    fn undo_classic(&self, all: &mut Crontabs) -> Result<(), Undecided> {
+        for (name, crontab) in all {
+            let [file] = &mut crontab.files[..] else { continue };
+            if file.host != self.account || file.path != self.file.path {
+                continue;
+            }
+            match self.runs(file) {
+                true if !self.has_waited => return Err(Undecided::MayReplace(name.clone())),
+                true => {}
+                false => (file.host, crontab.is_named) = (self.file.host.clone(), false),
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn runs(&self, file: &File) -> bool {
@@ -243,15 +266,15 @@ impl Candidate<'_> {
         {
             return Ok(true);
         }
-        // Each release of an application may have its own folder. But the runner of the old one stops.
+        // Each release of an application may have its own folder. The rule for a new container applies to that, too.
         let has_file_name = files.iter().any(|file| {
             Path::new(&file.path).file_name() == Path::new(&self.file.path).file_name()
         });
-        match has_file_name
-            && files.iter().any(|file| file.host == self.file.host && self.runs(file))
+        let is_related = has_file_name && self.like(name)?.has_most();
+        match is_related && files.iter().any(|file| file.host == self.file.host && self.runs(file))
         {
             true if !self.has_waited => Err(Undecided::MayReplace(name.to_owned())),
-            runs_beside => Ok(has_file_name && !runs_beside),
+            runs_beside => Ok(is_related && !runs_beside),
         }
     }
 

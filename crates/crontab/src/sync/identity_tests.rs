@@ -37,7 +37,7 @@ impl Fleet {
             file: &file,
             is_empty: text.is_empty(),
             name: self.name,
-            belongs_to_its_place: host.contains('@'),
+            account: &if host.contains('@') { host.to_owned() } else { format!("ada@{host}") },
             stem: "c",
             last: None,
             is_edited: false,
@@ -129,7 +129,7 @@ fn a_rewritten_copy_leaves_until_all_copies_are_like_it() {
 fn a_name_parts_equal_files_and_joins_different_versions() {
     let mut fleet = Fleet::of_copies(&["one/p"]);
     fleet.name = Some("n");
-    assert_eq!([fleet.start("two/p", FIRST), fleet.start("three/new/p", OTHER)], ["n", "n"]);
+    assert_eq!([fleet.start("two/p", FIRST), fleet.start("three/p", OTHER)], ["n", "n"]);
     assert_eq!((fleet.texts["c"], fleet.texts["n"]), (FIRST, OTHER));
 }
 
@@ -146,13 +146,21 @@ fn another_file_with_the_same_name_replaces_no_line() {
 }
 
 #[test]
+fn a_file_name_alone_makes_no_file_an_edit() {
+    let mut fleet = Fleet { name: Some("n"), ..Fleet::default() };
+    fleet.start("one/shop/p", FIRST);
+    fleet.running.clear();
+    assert_eq!((&*fleet.start("one/blog/p", OTHER), fleet.texts["n"]), ("n-c", FIRST));
+}
+
+#[test]
 fn a_named_file_in_a_new_folder_is_an_edit_if_the_old_runner_stops() {
     for (stops, name) in [(true, "n"), (false, "n-c")] {
         let mut fleet = Fleet { name: Some("n"), ..Fleet::default() };
-        assert_eq!([fleet.start("one/1/p", FIRST), fleet.start("one/2/p", OTHER)], ["n", "waits"]);
+        assert_eq!([fleet.start("one/1/p", FIRST), fleet.start("one/2/p", EDITED)], ["n", "waits"]);
         fleet.running.retain(|_, _| !stops);
         fleet.has_waited = true;
-        assert_eq!(fleet.start("one/2/p", OTHER), name);
+        assert_eq!(fleet.start("one/2/p", EDITED), name);
     }
 }
 
@@ -190,4 +198,13 @@ fn after_the_loss_of_the_roster_each_file_finds_its_schedules() {
         fleet.crontabs.clear();
         assert_eq!([fleet.start("one/q", text), fleet.start("one/p", FIRST)], ["c-2", "c"]);
     }
+}
+
+#[test]
+fn a_file_that_loses_the_flag_classic_keeps_its_schedules() {
+    let mut fleet = Fleet::default();
+    assert_eq!([fleet.start("bob@one/p", OTHER), fleet.start("ada@one/p", FIRST)], ["c", "c-one"]);
+    fleet.running.clear();
+    assert_eq!(fleet.start("one/p", EDITED), "c-one");
+    assert_eq!((fleet.crontabs.len(), fleet.texts["c"]), (2, OTHER));
 }

@@ -1,19 +1,20 @@
 //! Where a file is, and the name that a crontab gets from it.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use proto::steadfast::api::v1::CrontabFile;
 
 use super::identity::File;
 use crate::digest::Digest;
-use crate::line::is_name;
+use crate::line::{is_name, name_part};
 use crate::runner::own_user;
 use crate::source::Source;
 
 /// Links are not followed: the target of a ConfigMap's link changes with each edit.
 pub(super) fn recorded_file(source: &Source) -> CrontabFile {
-    let path = std::path::absolute(&source.path).unwrap_or_else(|_| source.path.clone());
+    let path = std::path::absolute(shell_folder().join(&source.path))
+        .unwrap_or_else(|_| source.path.clone());
     CrontabFile {
         host: whoami::hostname().unwrap_or_default(),
         user: own_user(),
@@ -21,6 +22,14 @@ pub(super) fn recorded_file(source: &Source) -> CrontabFile {
         is_classic: source.mode.is_classic,
         ..CrontabFile::default()
     }
+}
+
+/// The current folder as the shell has it, such as the link `current` of a deployment. Empty if `PWD` is another folder.
+fn shell_folder() -> PathBuf {
+    let folder = PathBuf::from(std::env::var_os("PWD").unwrap_or_default());
+    let is_current =
+        fs::canonicalize(&folder).is_ok_and(|it| fs::canonicalize(".").is_ok_and(|own| own == it));
+    if is_current { folder } else { PathBuf::new() }
 }
 
 /// The file as the roster has it.
@@ -41,13 +50,6 @@ pub(super) fn is_vacant(path: &str, own: &Path) -> bool {
 pub(super) fn stem(path: &Path) -> String {
     let stem = name_part(&path.file_stem().unwrap_or_default().to_string_lossy());
     parse_name(&stem).unwrap_or_else(|_| "crontab".to_owned())
-}
-
-/// A text with only what a crontab's name may have.
-pub(super) fn name_part(text: &str) -> String {
-    text.replace(|letter: char| !letter.is_alphanumeric() && letter != '_', "-")
-        .trim_matches('-')
-        .to_owned()
 }
 
 /// The name of a crontab. It has no dot, because a dot ends it in the ids of its schedules.

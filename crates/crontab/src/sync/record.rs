@@ -7,12 +7,13 @@ use proto::steadfast::api::v1::{
     Crontab, CrontabFile, CrontabLine, CrontabLines, DeleteCrontabRequest, ListCrontabsRequest,
     ListCrontabsResponse, ReportCrontabRequest,
 };
-use tonic::Code;
+use tonic::{Code, Status};
 
 use super::plan::{Content, Plan};
 use super::schedules::unless;
 use super::{place, roster};
 use crate::error::Error;
+use crate::line::Line;
 use crate::server::Server;
 use crate::source::Source;
 
@@ -47,7 +48,7 @@ impl Problem {
     /// It follows "The crontab has".
     fn in_words(self, file: &CrontabFile) -> String {
         let file = format!("{} on {}", file.path, file.host);
-        let outlook = "runs as before, but the next start of its runner or server will fail; `steadfast cron --check` says more";
+        let outlook = "keeps its former lines, but its runner or server cannot start with it";
         match self {
             Self::Emptied => {
                 format!("no lines left: {file} is an emptied crontab, and runs nothing now")
@@ -74,6 +75,8 @@ pub(super) struct Reporter {
     is_blank: bool,
     /// Whether the server has the present state of the file.
     pub is_reported: bool,
+    /// This runner has not reported yet.
+    is_new: bool,
     /// Each warning is logged once.
     warnings: BTreeSet<String>,
 }
@@ -88,6 +91,7 @@ impl Reporter {
             problem: None,
             is_blank,
             is_reported: false,
+            is_new: true,
             warnings: BTreeSet::new(),
         }
     }
@@ -134,14 +138,10 @@ impl Reporter {
         name: &str,
         plan: Option<(&Content, &Plan<'_>)>,
     ) -> Result<(), Error> {
-        let Some(ListCrontabsResponse { mut crontabs, lacks_alert_receiver }) =
-            self.read(name).await?
-        else {
-            self.warn("the server is older than this runner, so it neither mails output nor reports a broken file; upgrade it".to_owned());
-            self.is_reported = true;
-            return Ok(());
+        let Some(mut found) = self.read(name).await? else {
+            return self.without_record(plan.map(|(content, _)| content));
         };
-        let record = crontabs.pop().unwrap_or_default();
+        let record = found.crontabs.pop().unwrap_or_default();
         let had_failed_job =
             !self.is_reported && roster::remove_failed_job(&self.server, name).await?;
         let had_problem = had_failed_job || record.files.iter().any(|file| !file.error.is_empty());
@@ -150,7 +150,7 @@ impl Reporter {
         {
             self.problem.get_or_insert(Problem::Emptied);
         }
-        self.point_out(name, &record, lacks_alert_receiver);
+        self.point_out(name, &record, &found, plan.map(|(content, _)| content));
         let error = self.problem.map(|it| it.in_words(&self.file)).unwrap_or_default();
         let file = CrontabFile { error, ..self.file.clone() };
         let lines = plan
@@ -158,11 +158,40 @@ impl Reporter {
             .filter(|lines| *lines != record.lines);
         let has_file =
             record.files.iter().any(|it| CrontabFile { report_time: None, ..it.clone() } == file);
-        if lines.is_some() || !has_file || (self.is_named && !record.is_named) {
-            self.write(name, file, lines).await?;
+        let vacant_paths = self.vacant_paths(&record);
+        if lines.is_some()
+            || !vacant_paths.is_empty()
+            || !has_file
+            || (self.is_named && !record.is_named)
+        {
+            self.write(name, file, lines, vacant_paths).await?;
         }
+        (self.is_reported, self.is_new) = (true, false);
+        Ok(())
+    }
+
+    /// Such a server would refuse each job of a line with a limit on catching up.
+    fn without_record(&mut self, content: Option<&Content>) -> Result<(), Error> {
+        if content.is_some_and(|it| it.lines.iter().any(|line| line.options.catch_up.is_some())) {
+            return Err(Status::unimplemented(
+                "--classic and the option catch-up need a newer server; upgrade it",
+            )
+            .into());
+        }
+        self.warn("the server is older than this runner, so it neither mails output nor reports a broken file; upgrade it".to_owned());
         self.is_reported = true;
         Ok(())
+    }
+
+    /// A runner that starts removes the places from which its file has moved, with their problems.
+    fn vacant_paths(&self, record: &Crontab) -> Vec<String> {
+        let here = record
+            .files
+            .iter()
+            .filter(|it| self.is_new && it.host == self.file.host && it.path != self.file.path);
+        here.map(|it| it.path.clone())
+            .filter(|path| place::is_vacant(path, self.file.path.as_ref()))
+            .collect()
     }
 
     /// A refusal must not hold the lines back.
@@ -171,6 +200,7 @@ impl Reporter {
         name: &str,
         file: CrontabFile,
         lines: Option<Vec<CrontabLine>>,
+        vacant_paths: Vec<String>,
     ) -> Result<(), Error> {
         let request = ReportCrontabRequest {
             namespace: self.server.namespace(),
@@ -178,6 +208,7 @@ impl Reporter {
             file: Some(file),
             lines: lines.map(|lines| CrontabLines { lines }),
             is_named: self.is_named,
+            vacant_paths,
         };
         match self.server.call(request).await {
             Err(status)
@@ -193,8 +224,19 @@ impl Reporter {
         }
     }
 
-    fn point_out(&mut self, name: &str, record: &Crontab, lacks_alert_receiver: bool) {
-        if lacks_alert_receiver {
+    fn point_out(
+        &mut self,
+        name: &str,
+        record: &Crontab,
+        server: &ListCrontabsResponse,
+        content: Option<&Content>,
+    ) {
+        let mails_to_user =
+            |line: &Line| line.mail_rule().is_some_and(|rule| rule.recipients.is_empty());
+        if server.lacks_local_mail && content.is_some_and(|it| it.lines.iter().any(mails_to_user)) {
+            self.warn("the output of lines without MAILTO only goes to their logs, because the server has no --alert-email; with MAILTO, it is mailed or raises an alert".to_owned());
+        }
+        if server.lacks_alert_receiver {
             self.warn("nobody will hear of a failed or missed run, because the server has no receiver for alerts; start it with --alert-email or --alert-webhook".to_owned());
         }
         let may_share = self.is_named || self.file.is_classic || record.is_named;
@@ -223,6 +265,7 @@ fn lines(content: &Content, plan: &Plan<'_>, record: &Crontab) -> Vec<CrontabLin
             schedule_id: it.id.clone(),
             number: u32::try_from(line.number).unwrap_or(u32::MAX),
             name: line.name(),
+            has_mail: line.mail_rule().is_some(),
             has_overlap_option: line.options.written.contains_key("overlap"),
         }
     });
@@ -232,8 +275,16 @@ fn lines(content: &Content, plan: &Plan<'_>, record: &Crontab) -> Vec<CrontabLin
 }
 
 /// Returns whether there was a record.
-pub(super) async fn delete(server: &Server, crontab: &str) -> Result<bool, Error> {
+pub(super) async fn delete(
+    server: &Server,
+    crontab: &str,
+    keeps_removed_lines: bool,
+) -> Result<bool, Error> {
     roster::remove_failed_job(server, crontab).await?;
-    let request = DeleteCrontabRequest { namespace: server.namespace(), name: crontab.to_owned() };
+    let request = DeleteCrontabRequest {
+        namespace: server.namespace(),
+        name: crontab.to_owned(),
+        keeps_removed_lines,
+    };
     Ok(unless(Code::Unimplemented, server.call(request).await)?.is_some_and(|it| it.has_existed))
 }

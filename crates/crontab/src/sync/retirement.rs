@@ -12,7 +12,7 @@ use super::roster::{self, Roster};
 use super::schedules::{Schedules, call_all};
 use crate::digest::Digest;
 use crate::error::Error;
-use crate::line::Mode;
+use crate::mode::Mode;
 use crate::server::Server;
 use crate::source::Source;
 
@@ -27,7 +27,7 @@ pub async fn retire(source: &Source, server: &Server) -> Result<String, Error> {
         && !roster.crontabs.contains_key(name)
         && delete_schedules(server, name).await?
     {
-        end_abandoned_jobs(server, name).await?;
+        clear_away(server, name).await?;
         return Ok(name.clone());
     }
     let unknown = || Error::Unknown(roster.crontabs.keys().cloned().collect());
@@ -41,8 +41,14 @@ pub async fn retire(source: &Source, server: &Server) -> Result<String, Error> {
         roster.write(server).await?;
         roster = read_roster(server).await?;
     }
-    end_abandoned_jobs(server, &name).await?;
+    clear_away(server, &name).await?;
     Ok(name)
+}
+
+/// A person has asked for the end, so the lines need no notice. They get one if a file has only left for another crontab.
+async fn clear_away(server: &Server, crontab: &str) -> Result<(), Error> {
+    record::delete(server, crontab, false).await?;
+    end_abandoned_jobs(server, crontab).await
 }
 
 /// No runner will come for the jobs of one that was killed. One that stops may still finish its commands.
@@ -108,5 +114,5 @@ async fn delete_schedules(server: &Server, crontab: &str) -> Result<bool, Error>
     let mut own = schedules.read().await?;
     own.retain(|schedule| schedule.marks.is_some());
     call_all(own.iter().map(|schedule| schedules.delete(&schedule.id))).await?;
-    Ok(record::delete(server, crontab).await? || !own.is_empty())
+    Ok(record::delete(server, crontab, true).await? || !own.is_empty())
 }

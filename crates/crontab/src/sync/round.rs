@@ -287,7 +287,7 @@ impl Syncer {
             file: &self.file,
             is_empty: self.content.lines.is_empty(),
             name: self.source.name.as_deref(),
-            belongs_to_its_place: self.source.belongs_to_its_place(),
+            account: &place::recorded_file(&self.source).account(),
             stem: &place::stem(&self.source.path),
             last,
             is_edited: self.is_edited,
@@ -481,7 +481,8 @@ impl Syncer {
 
 fn with_due_times(line: &Line, zone: &str) -> Command {
     let jitter = line.options.jitter.unwrap_or_default();
-    let due_times =
-        line.cron(zone).ok().map(|cron| Arc::new(DueTimes { cron, jitter, number: line.number }));
+    let due_times = line.cron(zone).ok().map(|cron| {
+        Arc::new(DueTimes { cron, jitter, catch_up: line.options.catch_up, number: line.number })
+    });
     Command { due_times, ..line.command() }
 }

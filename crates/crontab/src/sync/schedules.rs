@@ -15,7 +15,8 @@ use proto::temporal::api::common::v1::{Memo, WorkflowType};
 use proto::temporal::api::enums::v1::ScheduleOverlapPolicy;
 use proto::temporal::api::schedule::v1::schedule_action::Action;
 use proto::temporal::api::schedule::v1::{
-    Schedule, ScheduleAction, SchedulePatch, SchedulePolicies, ScheduleSpec, ScheduleState,
+    Schedule, ScheduleAction, ScheduleInfo, SchedulePatch, SchedulePolicies, ScheduleSpec,
+    ScheduleState,
 };
 use proto::temporal::api::workflow::v1::NewWorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1 as api;
@@ -26,7 +27,8 @@ use super::jobs;
 use super::plan::{Marks, Pause, Stored};
 use crate::digest::Digest;
 use crate::error::Error;
-use crate::line::{Line, ON_TIME, Overlap};
+use crate::line::{Line, Overlap};
+use crate::mode::ON_TIME;
 use crate::server::{COMMENTED_OUT, Server};
 
 /// Calls that are under way together share a commit.
@@ -149,8 +151,14 @@ impl Schedules<'_> {
         }
         let Some(described) = described else { return Ok(()) };
         let mut schedule = self.schedule(wanted)?;
+        let delayed = delayed_action(wanted, described.info.as_ref());
         let Schedule { state, spec: old, .. } = described.schedule.unwrap_or_default();
         let old = old.unwrap_or_default();
+        // In another zone, an earlier next time is no delayed run.
+        let delayed = delayed.filter(|_| {
+            old.jitter.is_some()
+                && schedule.spec.as_ref().is_some_and(|new| new.timezone_name == old.timezone_name)
+        });
         let has_new_times = schedule.spec.as_ref().is_some_and(|new| differ_in_times(&old, new));
         let jitter = old.jitter.and_then(|span| span.try_into().ok()).unwrap_or_default();
         // After a crash, nothing would tell of the old times. And until the update, another of them may come.
@@ -158,7 +166,8 @@ impl Schedules<'_> {
             self.drop_outdated(wanted, jitter).await?;
         }
         let pause = state.filter(|state| pause_of(state) == Some(Pause::ByPerson));
-        if pause.is_some() {
+        let is_paused = pause.is_some();
+        if is_paused {
             tracing::warn!(
                 "line {} stays paused; `steadfast schedule resume {}` ends that",
                 wanted.line.number,
@@ -180,10 +189,37 @@ impl Schedules<'_> {
             Err(status) if status.message().contains("conflict token") => {}
             answer => drop(unless(Code::NotFound, answer)?),
         }
-        if has_new_times {
-            self.drop_outdated(wanted, jitter).await?;
+        match delayed {
+            _ if has_new_times => self.drop_outdated(wanted, jitter).await,
+            Some(number) if !is_paused => self.rescue_delayed(wanted, number).await,
+            _ => Ok(()),
         }
-        Ok(())
+    }
+
+    /// With a shorter jitter, the time of a run that waits for its jitter may lie before the update, and the server passes over it.
+    async fn rescue_delayed(&self, wanted: Wanted<'_>, number: i64) -> Result<(), Error> {
+        let Some(info) = self.describe(wanted.id).await?.and_then(|it| it.info) else {
+            return Ok(());
+        };
+        if decided_count(&info) != number || delayed_action(wanted, Some(&info)).is_some() {
+            return Ok(());
+        }
+        self.patch(
+            wanted.id,
+            SchedulePatch { trigger_immediately: Some(Default::default()), ..Default::default() },
+        )
+        .await
+    }
+
+    async fn patch(&self, id: &str, patch: SchedulePatch) -> Result<(), Error> {
+        let request = api::PatchScheduleRequest {
+            namespace: self.server.namespace(),
+            schedule_id: id.to_owned(),
+            patch: Some(patch),
+            request_id: parts::request_id(),
+            ..Default::default()
+        };
+        unless(Code::NotFound, self.server.call(request).await).map(drop)
     }
 
     /// Removes the runs that no runner has taken, and that stand for none of the line's present times.
@@ -225,14 +261,8 @@ impl Schedules<'_> {
     }
 
     pub(super) async fn pause(&self, id: &str) -> Result<(), Error> {
-        let request = api::PatchScheduleRequest {
-            namespace: self.server.namespace(),
-            schedule_id: id.to_owned(),
-            patch: Some(SchedulePatch { pause: COMMENTED_OUT.to_owned(), ..Default::default() }),
-            request_id: parts::request_id(),
-            ..Default::default()
-        };
-        unless(Code::NotFound, self.server.call(request).await)?;
+        self.patch(id, SchedulePatch { pause: COMMENTED_OUT.to_owned(), ..Default::default() })
+            .await?;
         tracing::info!("{id} is paused while {COMMENTED_OUT}");
         self.drop_waiting(id).await
     }
@@ -326,6 +356,18 @@ fn settings(mut schedule: Schedule) -> Digest {
     let state = schedule.state.take().unwrap_or_default();
     let is_wrong = state.limited_actions || (!state.paused && state.notes.is_empty());
     Digest::of([schedule.encode_to_vec(), vec![u8::from(is_wrong)]])
+}
+
+/// If a due time has come whose run waits for its jitter: how many times the schedule has decided on before it.
+fn delayed_action(wanted: Wanted<'_>, info: Option<&ScheduleInfo>) -> Option<i64> {
+    let now_ns = i64::try_from(jiff::Timestamp::now().as_nanosecond()).ok()?;
+    let next_due_s = wanted.line.cron(wanted.zone).ok()?.next_after(now_ns)? / 1_000_000_000;
+    let info = info?;
+    (info.future_action_times.first()?.seconds < next_due_s).then(|| decided_count(info))
+}
+
+fn decided_count(info: &ScheduleInfo) -> i64 {
+    info.action_count + info.overlap_skipped + info.missed_catchup_window + info.buffer_size
 }
 
 /// Another zone or jitter does not count: the line still wants that day's run.

@@ -2,7 +2,8 @@
 
 use super::error::LineError;
 use super::options::Comment;
-use crate::line::{Line, Mode};
+use crate::line::Line;
+use crate::mode::Mode;
 
 /// Fills the fields that the line itself has.
 pub(super) fn parse(text: &str, mode: Mode) -> Result<Line, LineError> {

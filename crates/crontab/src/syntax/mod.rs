@@ -14,7 +14,8 @@ use serde::Serialize;
 use self::error::LineError;
 use self::options::Comment;
 use crate::digest::Digest;
-use crate::line::{Line, Mode, Options};
+use crate::line::{Line, Options};
+use crate::mode::Mode;
 
 const BLANKS: [char; 2] = [' ', '\t'];
 /// The defaults that give cron's behaviour.
@@ -153,6 +154,9 @@ impl Parser {
             "LOGNAME" => {
                 self.warn("LOGNAME cannot be changed, as in cron");
                 return Ok(());
+            }
+            "MAILFROM" => {
+                self.warn("MAILFROM is ignored: mail comes from the server's --alert-email-from")
             }
             "TZ" if self.zone.is_none() => {
                 self.warn("TZ only applies inside commands; CRON_TZ sets the zone of the times");

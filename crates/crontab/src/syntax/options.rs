@@ -6,7 +6,8 @@ use proto::GRACE_PERIODS;
 use text::mistyped::similar;
 
 use super::error::{LineError, OptionError};
-use crate::line::{ON_TIME, Options, Overlap, is_name};
+use crate::line::{Options, Overlap, is_name};
+use crate::mode::ON_TIME;
 
 const NAMES: [&str; 11] = [
     "name",
@@ -113,7 +114,7 @@ fn set(name: &str, value: &str, options: &mut Options) -> Result<(), OptionError
         "overlap" => options.overlap = overlap(&value.to_lowercase())?,
         "env" => {
             let (all, named): (Vec<&str>, Vec<&str>) =
-                value.split_terminator(',').partition(|it| matches!(*it, "*" | "all"));
+                value.split_terminator(',').partition(|it| *it == "*");
             (options.inherits_all, options.env) =
                 (!all.is_empty(), named.into_iter().map(str::to_owned).collect());
         }

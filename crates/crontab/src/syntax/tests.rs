@@ -149,3 +149,11 @@ fn the_name_of_a_program_gives_no_secret_away() {
         assert_eq!(lines(&format!("@daily {text}"))[0].program(), program);
     }
 }
+
+#[test]
+fn mailto_has_addresses_as_people_write_them() {
+    let line =
+        lines("MAILTO=Ops Team <a@example.com>, b@example.com root@localhost # ops\n@daily a")
+            .remove(0);
+    assert_eq!(line.mail_rule().unwrap().recipients, ["a@example.com", "b@example.com", "root"]);
+}

@@ -35,9 +35,13 @@ fn named(crontab: &Crontab) -> Words {
 
 fn broken(crontab: &Crontab, file: &CrontabFile) -> Problem {
     let sentence = named(crontab).text(format!(" has {}.", file.error));
-    let detail = say("This lasts until the file is mended, or the crontab is retired with ")
-        .code(format!("steadfast cron FILE --retire --name {}", crontab.name))
-        .text(".");
+    let detail = say("This lasts until the file is mended. ")
+        .code(format!("steadfast cron {} --check", file.path))
+        .text(
+            " names its mistakes. To delete the crontab with its history, stop its runner and add ",
+        )
+        .code(format!("--retire --name {}", crontab.name))
+        .text(" instead.");
     Problem {
         level: Level::Error.into(),
         since: file.report_time,
@@ -66,15 +70,16 @@ fn shared(crontab: &Crontab) -> Option<Problem> {
 fn unmailed(crontab: &Crontab, entry: &UnmailedOutput) -> Problem {
     let line = crontab.lines.iter().find(|line| line.schedule_id == entry.schedule_id);
     let place = line.map(|line| place_in_words(&place_of(crontab, line)));
-    let sentence = say("The output of ")
+    let sentence = say("The line ")
         .code(&entry.schedule_id)
         .link(Target::ScheduleId(entry.schedule_id.clone()))
         .words(place.unwrap_or_default())
-        .text(" was not mailed: ")
+        .text(" has printed ")
         .code(&entry.excerpt)
-        .text(".");
-    let detail = say(&format!("The cause is that {}. ", entry.error))
-        .text("The run's log has all of the output. If nobody needs it, set ")
+        .text(", which was not mailed.");
+    let detail = say(&format!("The cause was that {}. The log of the run ", entry.error))
+        .code(&entry.run_id)
+        .text(" has all of the output. This stays for a day, or until the line has ")
         .code("MAILTO=\"\"")
         .text(".");
     Problem {

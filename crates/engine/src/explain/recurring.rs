@@ -388,7 +388,7 @@ impl Recurring {
             Finding::new(Condition::Waiting, Reason::ScheduleWaits, sentence)
                 .know(Level::Warning, self.cleared_failure())
                 .know(Level::Info, self.next_run())
-                .todo(start_the_runner())
+                .todo(start_the_runner(self.work.place.as_ref()))
         })
     }
 
@@ -458,7 +458,7 @@ impl Recurring {
         mut finding: Finding,
     ) -> Finding {
         if self.lacks_runner(run) {
-            finding.next_steps.insert(0, (start_the_runner(), None));
+            finding.next_steps.insert(0, (start_the_runner(self.work.place.as_ref()), None));
             return finding;
         }
         let page = self.run_target(run);
@@ -585,9 +585,15 @@ fn no_runner() -> Words {
     say("No runner of its crontab is connected.")
 }
 
-fn start_the_runner() -> Words {
-    let start = say("Start the runner").strong().text(" with ").code("steadfast cron FILE");
-    start.text(". If one runs, check that it has the same address and namespace.")
+fn start_the_runner(place: Option<&CrontabPlace>) -> Words {
+    let file = place.and_then(|it| it.file.clone()).unwrap_or_default();
+    let path = if file.path.is_empty() { "FILE" } else { &file.path };
+    let command =
+        format!("steadfast cron {path}{}", if file.is_classic { " --classic" } else { "" });
+    let start = say("Start the runner").strong().text(" with ").code(command);
+    start.text(
+        " and its other flags. If one runs, check that it has the same address and namespace.",
+    )
 }
 
 /// A word that every shell reads as it is, or else a placeholder.

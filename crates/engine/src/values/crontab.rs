@@ -27,7 +27,9 @@ pub fn report(
     let is_own_only = file.is_classic && !report.is_named;
     let before = crontab.files.iter().find(|it| it.is_at(&file) && it.error == file.error);
     let report_time = before.map_or(Some(now.to_proto()), |it| it.report_time);
-    crontab.files.retain(|other| !other.is_at(&file) && !is_own_only);
+    let has_moved =
+        |other: &CrontabFile| other.host == file.host && report.vacant_paths.contains(&other.path);
+    crontab.files.retain(|other| !other.is_at(&file) && !is_own_only && !has_moved(other));
     for other in crontab.files.iter_mut().filter(|other| is_replaced(other)) {
         other.error.clear();
     }
@@ -37,6 +39,9 @@ pub fn report(
     crontab.is_named |= report.is_named;
     if let Some(lines) = &report.lines {
         crontab.lines.clone_from(&lines.lines);
+        let has_mail =
+            |id: &str| lines.lines.iter().any(|line| line.schedule_id == id && line.has_mail);
+        crontab.unmailed.retain(|entry| has_mail(&entry.schedule_id));
     }
 }
 

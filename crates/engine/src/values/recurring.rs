@@ -26,8 +26,6 @@ pub const LATE_AFTER: Duration = Duration::from_secs(5 * 60);
 
 /// Why a due time is skipped by the overlap policy.
 pub(crate) const STILL_OPEN: &str = "another run was still open";
-/// The error of a job that no worker has taken within its `startWithinMs`. Its schedule counts the run as missed.
-pub(crate) const NOT_TAKEN: &str = "no worker or runner has taken it in time";
 
 const ERROR_CHARS_MAX: usize = 200;
 

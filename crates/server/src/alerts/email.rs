@@ -79,6 +79,9 @@ impl Mailer {
             None,
         )?;
         if self.security == SmtpSecurity::Starttls {
+            if !connection.can_starttls() {
+                return Err("the server has no STARTTLS; for a relay that you trust, add --alert-smtp-security none".into());
+            }
             connection.starttls(&tls, &hello)?;
         }
         if self.security != SmtpSecurity::None {

@@ -301,6 +301,10 @@ async fn not_found(context: &Context<'_>, target: &Target, is_any_kind: bool) ->
         Some(id) => ("workflow", id),
         None => subject(target),
     };
+    if is_any_kind && schedule::is_removed(context, id).await {
+        let show = context.command("schedule show", &[id], &[]).unwrap_or_default();
+        return user_error!("{id} was removed, and no longer runs; its history is in {show}");
+    }
     let mut meant = match what {
         "workflow" => missing::workflow(client, namespace, id).await,
         "schedule" => missing::schedules(client, namespace, id).await,

@@ -77,6 +77,10 @@ pub(crate) struct ListRecurring {
     #[arg(long)]
     pub problems: bool,
 
+    /// With -o json, also list what was removed in the last 14 days. The table always has it.
+    #[arg(long)]
+    pub removed: bool,
+
     /// A part of the id.
     #[arg(long, aliases = ["id", "text"], value_name = "TEXT", value_parser = parse_text)]
     pub search: Option<String>,

@@ -23,13 +23,13 @@ Examples:
     Project(super::init::ProjectCommand),
     /// Run a crontab, with retries, timeouts, logs and alerts.
     ///
-    /// Each line becomes a schedule on the server, and its command runs on this machine. Machines with the same file run each due
-    /// time once. SIGTERM waits for the commands that run, and a second signal ends them.
+    /// Each line becomes a schedule on the server, and its command runs on this machine. With --classic, each machine runs
+    /// its own file; with the same --name, they share its runs. SIGTERM waits for the commands that run, and a second signal ends them.
     #[command(after_help = "\
 Examples:
-  steadfast cron my.crontab --check               says when each line runs, or what is wrong
-  steadfast cron my.crontab                       runs it until Ctrl-C
-  steadfast dev --cron my.crontab                 the same, with a server in the same process")]
+  steadfast cron my.crontab --classic --check      says when each line runs, or what is wrong
+  steadfast cron my.crontab --classic              runs it as cron does, until Ctrl-C
+  steadfast dev --cron my.crontab --cron-classic   the same, with a server in the same process")]
     Cron(Box<super::cron::CronCommand>),
     #[command(flatten)]
     Work(Box<super::work::Work>),

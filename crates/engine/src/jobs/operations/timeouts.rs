@@ -10,7 +10,6 @@ use crate::jobs::job::OpenJob;
 use crate::jobs::keys;
 use crate::jobs::transaction::{Decided, Queue, Transaction, later};
 use crate::values::formats::queue_set::JobTimer;
-use crate::values::recurring::NOT_TAKEN;
 use crate::values::time::Timestamp;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -105,7 +104,7 @@ impl Transaction<'_> {
             Timeout::Execution => {
                 self.end_early(job, Status::TimedOut, &format!("the job timed out after {span}"))
             }
-            Timeout::Start => self.end_early(job, Status::TimedOut, NOT_TAKEN),
+            Timeout::Start => self.end_early(job, Status::TimedOut, proto::NOT_BEGUN),
             Timeout::Run => {
                 let fail = Fail {
                     error: format!("the attempt timed out after {span}"),

@@ -213,7 +213,7 @@ impl State {
         if closed.status() == Status::Terminated && !is_job && !run.error.is_empty() {
             run.set_outcome(RunOutcome::Failed);
         }
-        if closed.status() == Status::TimedOut && is_job && run.error == recurring::NOT_TAKEN {
+        if closed.status() == Status::TimedOut && is_job && run.error == proto::NOT_BEGUN {
             run.set_outcome(RunOutcome::Missed);
             run.count = 1;
         }

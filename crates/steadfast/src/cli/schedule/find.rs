@@ -78,6 +78,12 @@ async fn line_named(
     Ok(crontab_of(context, &key.id).await?.map(|_| key.clone()))
 }
 
+pub(in crate::cli) async fn is_removed(context: &Context<'_>, id: &str) -> bool {
+    let found = listed(context, &Named { id: id.to_owned(), kind: None, queue: None }, id).await;
+    let has_id = |work: &RecurringWork| work.key.as_ref().is_some_and(|key| key.id == id);
+    found.is_ok_and(|all| all.iter().any(|work| work.remove_time.is_some() && has_id(work)))
+}
+
 /// The ids of the first lines with this name, of all crontabs.
 pub(in crate::cli) async fn lines_named(context: &Context<'_>, name: &str) -> Result<Vec<String>> {
     let named = Named { id: name.to_owned(), kind: Some(RecurringKind::Schedule), queue: None };

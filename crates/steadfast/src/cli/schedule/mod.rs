@@ -14,7 +14,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use self::find::key_of;
-pub(super) use self::find::lines_named;
+pub(super) use self::find::{is_removed, lines_named};
 use super::context::Context;
 use super::error::Result;
 use crate::config::schedule_command::ScheduleCommand;

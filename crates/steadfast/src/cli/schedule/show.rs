@@ -31,7 +31,7 @@ pub(super) async fn list(context: &Context<'_>, asked: &ListRecurring) -> Result
         kind: asked.kind.unwrap_or_default().into(),
         search: asked.search.clone().unwrap_or_default(),
         only_problems: true,
-        includes_removed: true,
+        includes_removed: asked.removed || !context.is_json,
         page_size: PAGE_MAX as i32,
         ..Default::default()
     };
@@ -189,13 +189,20 @@ impl Item for RecurringWork {
             RecurringState::Ok if !self.warnings.is_empty() => self.warnings.join(" "),
             _ => self.note.clone(),
         };
+        let parts = self
+            .place
+            .as_ref()
+            .map(line_and_host)
+            .into_iter()
+            .chain(given(&note).map(str::to_owned));
+        let note = Vec::from_iter(parts).join(": ");
         vec![
             key.id.clone(),
             state(self),
             health.last_run.as_ref().or(open).map_or("none", |run| run.outcome().word()).to_owned(),
             context.short_time(of_wire(health.last_success_time)),
             next_with_zone(context, self).unwrap_or_default(),
-            self.place.as_ref().map_or_else(|| key.kind_in_words(), line_and_host),
+            key.kind_in_words(),
             chart(&self.runs, LISTED_RUNS_MAX),
             self.when.clone(),
             note,
