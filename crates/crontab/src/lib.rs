@@ -16,6 +16,7 @@ mod environment;
 mod error;
 mod line;
 mod mode;
+mod name;
 #[cfg_attr(windows, path = "runner/unsupported.rs")]
 pub mod runner;
 mod server;

@@ -9,6 +9,7 @@ use due_times::cron::Cron;
 
 use crate::digest::Digest;
 use crate::mode::Mode;
+use crate::name::is_name;
 use crate::runner::{Command, MailRule};
 use crate::shell::Script;
 
@@ -113,19 +114,6 @@ fn is_plain(text: &str) -> bool {
 fn next_program<'t>(words: &mut impl Iterator<Item = &'t str>) -> Option<&'t str> {
     let path = words.find(|word| !word.is_empty() && !word.contains('='))?;
     path.rsplit('/').next().filter(|name| is_name(name))
-}
-
-pub(crate) fn is_name(text: &str) -> bool {
-    text.len() <= 100
-        && text.starts_with(char::is_alphanumeric)
-        && text.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter))
-}
-
-/// A text with only what a crontab's name may have.
-pub(crate) fn name_part(text: &str) -> String {
-    text.replace(|letter: char| !letter.is_alphanumeric() && letter != '_', "-")
-        .trim_matches('-')
-        .to_owned()
 }
 
 /// What the comments of the form `# steadfast: attempts=3` say.

@@ -8,7 +8,7 @@ mod tests;
 mod words;
 
 use self::words::{Operator, Simple};
-use crate::line::is_name;
+use crate::name::is_name;
 
 /// They prepare or guard the work of a line, so a line has their name only if it has nothing else.
 const HELPERS: [&str; 15] = [

@@ -113,7 +113,7 @@ fn any_text_can_be_read() {
             (0..4).map(|place| parts[number / parts.len().pow(place) % parts.len()]),
         );
         let script = Script::of(&text);
-        assert!(script.name().is_none_or(|name| crate::line::is_name(&name)), "{text}");
+        assert!(script.name().is_none_or(|name| crate::name::is_name(&name)), "{text}");
         assert!(
             script.guard().is_none() && script.needed_variables().iter().all(|it| !it.is_empty()),
             "{text}"

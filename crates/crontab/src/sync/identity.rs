@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::cut::Ending;
 use super::plan::Likeness;
 use crate::digest::Digest;
-use crate::line::name_part;
+use crate::name::name_part;
 
 /// How many earlier versions a crontab remembers, and how many files without a runner.
 const REMEMBERED_MAX: usize = 20;

@@ -7,7 +7,7 @@ use proto::steadfast::api::v1::CrontabFile;
 
 use super::identity::File;
 use crate::digest::Digest;
-use crate::line::{is_name, name_part};
+use crate::name::{is_name, name_part};
 use crate::runner::own_user;
 use crate::source::Source;
 

@@ -6,8 +6,9 @@ use proto::GRACE_PERIODS;
 use text::mistyped::similar;
 
 use super::error::{LineError, OptionError};
-use crate::line::{Options, Overlap, is_name};
+use crate::line::{Options, Overlap};
 use crate::mode::ON_TIME;
+use crate::name::is_name;
 
 const NAMES: [&str; 11] = [
     "name",
