@@ -1,4 +1,4 @@
-"""The RPCs of streams, over gRPC. No SDK has their messages, so they come by reflection. May depend on `client`."""
+"""The RPCs of streams and the others of our own service, over gRPC. No SDK has their messages, so they come by reflection. May depend on `client`."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -22,6 +22,17 @@ def _pool(client: Client) -> Any:
     return descriptor_pool.DescriptorPool(ProtoReflectionDescriptorDatabase(client.channel))
 
 
+def _type(client: Client, name: str) -> Any:
+    return message_factory.GetMessageClass(_pool(client).FindMessageTypeByName(f"{PACKAGE}.{name}"))
+
+
+def own_future(client: Client, rpc: str, **fields: Any) -> Any:
+    request = _type(client, f"{rpc}Request")(**{"namespace": client.namespace, **fields})
+    decode = _type(client, f"{rpc}Response").FromString
+    call = client.channel.unary_unary(f"/{PACKAGE}.SteadfastService/{rpc}", response_deserializer=decode)
+    return call.future(request.SerializeToString(), timeout=CALL_TIMEOUT)
+
+
 def messages(*texts: str) -> list[dict[str, bytes]]:
     return [{"data": text.encode()} for text in texts]
 
@@ -37,14 +48,8 @@ class Stream:
     def __init__(self, client: Client, **address: str) -> None:
         self.client, self.namespace, self.address = client, client.namespace, {"name": "s", **address}
 
-    def _type(self, name: str) -> Any:
-        return message_factory.GetMessageClass(_pool(self.client).FindMessageTypeByName(f"{PACKAGE}.{name}"))
-
     def future(self, rpc: str, **fields: Any) -> Any:
-        request = self._type(f"{rpc}Request")(namespace=self.namespace, stream=self.address, **fields)
-        decode = self._type(f"{rpc}Response").FromString
-        call = self.client.channel.unary_unary(f"/{PACKAGE}.SteadfastService/{rpc}", response_deserializer=decode)
-        return call.future(request.SerializeToString(), timeout=CALL_TIMEOUT)
+        return own_future(self.client, rpc, namespace=self.namespace, stream=self.address, **fields)
 
     def __call__(self, rpc: str, **fields: Any) -> Any:
         return self.future(rpc, **fields).result()
@@ -64,7 +69,7 @@ class Stream:
         try:
             yield
         except grpc.RpcError as error:
-            refusal, status = self._type("StreamRefusal"), rpc_status.from_call(error)
+            refusal, status = _type(self.client, "StreamRefusal"), rpc_status.from_call(error)
             reasons = [refusal.Reason.Name(refusal.FromString(it.value).reason) for it in status.details] if status else []
             assert (error.code().name, reasons) == (code, [f"REASON_{reason}"] if reason else []), error.details()
             assert contains in error.details()

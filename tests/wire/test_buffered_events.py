@@ -5,6 +5,7 @@ import commands as c
 import history
 import pytest
 from client import payloads, refused
+from stream_calls import own_future
 
 HEAD = """
     1 WorkflowExecutionStarted
@@ -234,3 +235,30 @@ def test_a_paused_run_of_the_small_sdk_keeps_its_markers_and_closes_later(w):
     )
     w.call("UnpauseWorkflowExecution", workflow_id=w.id, identity="ops")
     w.complete(w.poll(), c.complete())
+
+
+def poll_buffered(w, task, waits):
+    execution = {"workflow_id": w.id, "run_id": task.workflow_execution.run_id}
+    return own_future(w.client, "PollBufferedEvents", **execution, started_event_id=task.started_event_id, waits=waits)
+
+
+@pytest.mark.ours
+def test_a_worker_learns_that_events_wait_for_the_end_of_its_task(w):
+    w.start()
+    task = w.poll()
+    waiting = poll_buffered(w, task, waits=True)
+    assert not poll_buffered(w, task, waits=False).result().has_events
+    w.signal("s")
+    assert waiting.result().has_events
+    assert poll_buffered(w, task, waits=False).result().has_events
+
+
+@pytest.mark.ours
+def test_the_wait_for_events_ends_with_the_task_and_ignores_a_pause(w):
+    w.start()
+    task = w.poll()
+    waiting = poll_buffered(w, task, waits=True)
+    w.call("PauseWorkflowExecution", workflow_id=w.id, identity="ops")
+    assert not poll_buffered(w, task, waits=False).result().has_events
+    w.complete(task)
+    assert not waiting.result().has_events

@@ -282,6 +282,7 @@ def test_the_small_sdk_learns_the_limits_of_a_history(client, fresh):
     assert dict(answer.namespace_info.data) == {
         "k": "v",
         "steadfast.keepsMarkersOfRefusedClose": "true",
+        "steadfast.pollsBufferedEvents": "true",
         "steadfast.historyCountLimit": "51200",
         "steadfast.historySizeLimit": str(50 << 20),
     }

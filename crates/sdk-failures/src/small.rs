@@ -36,6 +36,15 @@ pub(crate) const SDK: Sdk = Sdk {
     ..USUAL
 };
 
+/// The sticky queue of a worker, whose identity is `PID@HOST#QUEUE`. `None` for the identities of other SDKs.
+pub fn sticky_queue_in(identity: &str) -> Option<&str> {
+    const QUEUE_DIGITS: usize = 12;
+    let ((pid, _), (_, queue)) = (identity.split_once('@')?, identity.rsplit_once('#')?);
+    let is_queue =
+        queue.len() == QUEUE_DIGITS && queue.bytes().all(|digit| digit.is_ascii_hexdigit());
+    (is_queue && pid.parse::<u32>().is_ok()).then_some(queue)
+}
+
 /// What a timer is for, by its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timer<'i> {
@@ -79,6 +88,11 @@ pub fn has_completed(event: &HistoryEvent) -> bool {
 /// Whether this SDK has sent the completion that has this metadata.
 pub fn is_named_in(metadata: Option<&WorkflowTaskCompletedMetadata>) -> bool {
     metadata.is_some_and(|sdk| sdk.sdk_name == NAME)
+}
+
+/// Whether the run of a completion with this metadata has edition 2, whose flag is its number.
+pub fn has_edition_2(metadata: Option<&WorkflowTaskCompletedMetadata>) -> bool {
+    is_named_in(metadata) && metadata.is_some_and(|sdk| sdk.lang_used_flags.contains(&2))
 }
 
 /// What a marker says that is no [attempt of a step](crate::step::Marker).

@@ -30,19 +30,20 @@ use tonic::Code;
 use self::messages::CallRequest;
 use crate::reply::{self, ReplyBody};
 use crate::rule::MULTIPLEX;
-use crate::{Caller, Frontend, WORKFLOW_SERVICE, service};
+use crate::{Caller, Frontend, STEADFAST_SERVICE, WORKFLOW_SERVICE, service};
 
 pub(crate) const PATH: &str = "/steadfast.transport.v1.Multiplexer/Calls";
 
 /// The frequent calls of workers and their callers. All others keep their own path, by which a proxy can refuse them.
-const METHODS: [&str; 7] = [
-    "GetWorkflowExecutionHistory",
-    "PollActivityTaskQueue",
-    "PollWorkflowTaskQueue",
-    "RespondActivityTaskCompleted",
-    "RespondWorkflowTaskCompleted",
-    "SignalWorkflowExecution",
-    "StartWorkflowExecution",
+const METHODS: [(&str, &str); 8] = [
+    (WORKFLOW_SERVICE, "GetWorkflowExecutionHistory"),
+    (WORKFLOW_SERVICE, "PollActivityTaskQueue"),
+    (WORKFLOW_SERVICE, "PollWorkflowTaskQueue"),
+    (WORKFLOW_SERVICE, "RespondActivityTaskCompleted"),
+    (WORKFLOW_SERVICE, "RespondWorkflowTaskCompleted"),
+    (WORKFLOW_SERVICE, "SignalWorkflowExecution"),
+    (WORKFLOW_SERVICE, "StartWorkflowExecution"),
+    (STEADFAST_SERVICE, "PollBufferedEvents"),
 ];
 /// The headers of a stream that hold for each of its calls.
 const INHERITED_HEADERS: [&str; 2] = ["authorization", "client-name"];
@@ -89,7 +90,7 @@ impl Multiplexer {
         let responses = stream::poll_fn(move |context| answered.poll_recv(context))
             .ready_chunks(BATCH_MAX)
             .flat_map(move |batch| stream::iter(join(batch, &connection)));
-        let greeting = stream::iter([messages::greeting(&METHODS)]);
+        let greeting = stream::iter([messages::greeting(&METHODS.map(|(_, method)| method))]);
         reply::stream_with_status(greeting.chain(responses), async {
             ended.await.unwrap_or(Ok(()))
         })
@@ -199,11 +200,11 @@ impl Calls {
 
     async fn answer(&self, request: CallRequest) -> Result<Bytes, WireError> {
         let Multiplexer { frontend, caller, connection, .. } = &*self.owner;
-        if !METHODS.contains(&request.method.as_str()) {
+        let Some((service, _)) = METHODS.iter().find(|(_, name)| *name == request.method) else {
             let text = format!("the method \"{:.100}\" cannot be multiplexed", request.method);
             return Err(WireError::unimplemented(text));
-        }
-        let method = frontend.table.find(WORKFLOW_SERVICE, &request.method)?;
+        };
+        let method = frontend.table.find(service, &request.method)?;
         let now = Instant::now();
         let mut metadata = frontend.identify(caller.clone(), &self.headers, now).await;
         let timeout = Duration::from_millis(request.timeout_ms.into());

@@ -26,9 +26,10 @@ pub(crate) async fn handle(
 }
 
 /// What a worker of the small SDK needs to know, and Temporal's API has no field for.
-fn data_for_small_sdk(limits: &Limits) -> [(String, String); 3] {
+fn data_for_small_sdk(limits: &Limits) -> [(String, String); 4] {
     [
         ("steadfast.keepsMarkersOfRefusedClose".to_owned(), true.to_string()),
+        ("steadfast.pollsBufferedEvents".to_owned(), true.to_string()),
         ("steadfast.historyCountLimit".to_owned(), limits.history_count_error.to_string()),
         ("steadfast.historySizeLimit".to_owned(), limits.history_size_error.to_string()),
     ]

@@ -77,6 +77,7 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(list_workflow_executions::list_archived,          Namespace,  nothing,             Read),
         rpc(list_workflow_executions::count,                  Namespace,  nothing,             Read),
         rpc(poll_workflow_task_queue::handle,                 Namespace,  task_queue,          Worker).small(),
+        rpc(poll_buffered_events::handle,                     Namespace,  workflow_id,         Worker).small().no_quota(),
         task(respond_workflow_task_completed::handle),
         task(respond_workflow_task_failed::handle),
         task(respond_query_task_completed::handle),

@@ -12,6 +12,7 @@ pub(crate) mod get_workflow_execution_history_reverse;
 pub(crate) mod history_page;
 pub(crate) mod list_workflow_executions;
 pub(crate) mod pause_workflow_execution;
+pub(crate) mod poll_buffered_events;
 pub(crate) mod poll_workflow_execution_time_skipping;
 pub(crate) mod poll_workflow_execution_update;
 pub(crate) mod poll_workflow_task_queue;

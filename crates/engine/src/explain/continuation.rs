@@ -124,6 +124,6 @@ fn continuation(plan: &Plan) -> (Words, Action) {
         false => advice.text(" These steps also run again: ").words(listed(&others)).text("."),
     };
     let new_key = " A step that runs again gets a new idempotency key.";
-    let advice = advice.text(if plan.repeats_inline { new_key } else { "" });
+    let advice = advice.text(if plan.changes_keys { new_key } else { "" });
     (advice, action(ActionKind::ContinueWorkflow, step))
 }

@@ -66,8 +66,8 @@ pub struct Plan {
     /// The last step of the run. Empty without steps.
     pub last_step: String,
     pub restarted_children: Vec<Child>,
-    /// Whether a step of the small SDK runs again.
-    pub repeats_inline: bool,
+    /// Whether a step of the small SDK runs again with another idempotency key.
+    pub changes_keys: bool,
 }
 
 /// Counts steps in a list of their names.
@@ -156,7 +156,7 @@ impl Steps {
             reset_before: step.filter(is_reset).map(|step| step.first),
             last_step: self.all.last().map(|step| step.name.clone()).unwrap_or_default(),
             restarted_children: again().filter_map(restarted).collect(),
-            repeats_inline: again().any(|step| step.kind == Kind::Inline),
+            changes_keys: !self.keeps_keys && again().any(|step| step.kind == Kind::Inline),
         })
     }
 

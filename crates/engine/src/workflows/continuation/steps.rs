@@ -7,6 +7,7 @@ use proto::temporal::api::enums::v1::ParentClosePolicy;
 use proto::temporal::api::history::v1::history_event::Attributes as A;
 use proto::temporal::api::history::v1::{HistoryEvent, MarkerRecordedEventAttributes};
 use sdk_failures::marker::LocalActivity;
+use sdk_failures::small;
 use sdk_failures::step::{Marker, Millis, State};
 
 use crate::values::ids::EventId;
@@ -73,6 +74,8 @@ pub struct Steps {
     pub(super) tasks: Vec<Task>,
     pub(super) last_event: Option<HistoryEvent>,
     pub parent: Option<(String, WorkflowExecution)>,
+    /// Whether a step of the small SDK has the same idempotency key after a reset.
+    pub(super) keeps_keys: bool,
     /// The open steps of the small SDK, by their calls.
     calls: BTreeMap<u32, usize>,
 }
@@ -183,7 +186,8 @@ impl Steps {
                 let parent = a.parent_workflow_execution.clone();
                 self.parent = parent.map(|it| (a.parent_workflow_namespace.clone(), it));
             }
-            Some(A::WorkflowTaskCompletedEventAttributes(_)) => {
+            Some(A::WorkflowTaskCompletedEventAttributes(task)) => {
+                self.keeps_keys |= small::has_edition_2(task.sdk_metadata.as_ref());
                 self.tasks.push(Task { completed: id, settled: id });
             }
             Some(A::MarkerRecordedEventAttributes(marker)) => self.add_marker(&event, marker),

@@ -36,6 +36,8 @@ pub enum Input {
     Update(Box<UpdateWorkflow>),
     /// ResetStickyTaskQueue. Also used when the sticky worker cannot be reached.
     ResetStickyTaskQueue,
+    /// The shard closes as planned, and forgets which worker has the workflow task.
+    ShardCloses,
 
     /// A poller claims an offered workflow task.
     StartWorkflowTask(StartWorkflowTask),

@@ -19,6 +19,7 @@ mod cron;
 mod describe;
 mod end;
 mod execution_state;
+pub mod held_task;
 pub mod import;
 mod index_row;
 pub mod input;
@@ -100,6 +101,7 @@ pub fn handle(
         Input::Delete => client::delete::delete(&mut step),
         Input::Update(update) => client::update::update(&mut step, *update),
         Input::ResetStickyTaskQueue => client::reset_sticky::reset_sticky(&mut step),
+        Input::ShardCloses => Ok(held_task::record_worker(&mut step)),
         Input::StartWorkflowTask(claim) => worker::workflow_task_started::start(&mut step, &claim),
         Input::WorkflowTaskCompleted(completed) => {
             worker::workflow_task_completed::complete(&mut step, *completed)

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use proto::temporal::api::enums::v1::{QueryRejectCondition, WorkflowExecutionStatus as Status};
 
-use super::lost_commits;
 use super::state::workflow_task::Sticky;
 use super::state::{FirstTask, State};
+use super::{held_task, lost_commits};
 use crate::routing::deployment::Directive;
 use crate::values::ids::EventId;
 use crate::values::rejection::Rejection;
@@ -81,11 +81,15 @@ pub fn route(
     if state.is_paused() {
         return Ok(Route::Rejected(core.status));
     }
-    let direct = Route::Direct(Direct {
-        task_queue: core.start.task_queue.clone(),
-        sticky: core.sticky.clone().filter(|_| !lost_commits::needs_whole_history(state)),
-        directive: state.directive(),
-    });
+    let to_queue = |sticky| {
+        Route::Direct(Direct {
+            task_queue: core.start.task_queue.clone(),
+            sticky,
+            directive: state.directive(),
+        })
+    };
+    let direct =
+        to_queue(core.sticky.clone().filter(|_| !lost_commits::needs_whole_history(state)));
     let none_completed = core.previous_started_event_id == 0;
     if !state.is_open() {
         if none_completed {
@@ -100,6 +104,9 @@ pub fn route(
         && state.clock_time(at) > deadline
     {
         return Err(Rejection::WorkflowNotReady("Workflow task is not scheduled yet.".to_owned()));
+    }
+    if let Some(queue) = held_task::queue_for_query(state) {
+        return Ok(to_queue(Some(queue)));
     }
     match &core.workflow_task {
         Some(_) if !goes_with_task(state) => Err(Rejection::WorkflowNotReady(

@@ -28,6 +28,9 @@ use crate::workflows::workflow::state::workflow_task::{PendingWorkflowTask, Task
 use crate::workflows::workflow::step::{Extras, Step, workflow_task_queue};
 use crate::workflows::workflow::{update, versioning};
 
+/// What Temporal's server shows as the claim of a task that was started inline.
+pub(crate) const INLINE_REQUEST_ID: &str = "request-from-RespondWorkflowTaskCompleted";
+
 /// The worker that starts a workflow task.
 pub(crate) struct Worker<'a> {
     pub(crate) identity: &'a str,

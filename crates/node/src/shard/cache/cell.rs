@@ -10,6 +10,7 @@ use engine::execution::{Execution, Record, RowAnswer};
 use engine::owned_rows::{RowOwner, Ticket};
 use engine::values::ids::EventId;
 use engine::values::time::Timestamp;
+use engine::workflows::workflow::held_task;
 use proto::temporal::api::query::v1::WorkflowQuery;
 use store::{ExecutionKey, FoundRows, NewRecord, StoreFuture};
 use telemetry::audit::PendingEntry;
@@ -154,6 +155,8 @@ pub enum When {
     /// The journal has more records than this many.
     RecordsAfter(u64),
     Closed,
+    /// Events wait behind the workflow task that has begun with this event, or that task has ended.
+    TaskInterrupted(EventId),
     /// The reader only keeps the run in memory, until its caller leaves.
     Never,
 }
@@ -220,6 +223,10 @@ impl Cell {
             }
             When::RecordsAfter(seq) => state.seq() > seq,
             When::Closed => !state.is_open(),
+            When::TaskInterrupted(started) => {
+                state.workflow().and_then(|it| held_task::has_buffered_events(it, started))
+                    != Some(false)
+            }
             When::Never => false,
         }
     }

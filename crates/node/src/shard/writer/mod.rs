@@ -245,7 +245,10 @@ impl Shard {
                         self.shutdown.is_draining = true;
                         self.shutdown.drained = Some(drained);
                     }
-                    InboxEntry::Stop(stopped) => self.shutdown.stopping = Some(stopped),
+                    InboxEntry::Stop(stopped) => {
+                        self.record_workers();
+                        self.shutdown.stopping = Some(stopped);
+                    }
                 }
             }
             self.take_waiting(room);

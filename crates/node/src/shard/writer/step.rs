@@ -10,6 +10,7 @@ use engine::execution::{
 use engine::values::ids::EventId;
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
+use engine::workflows::workflow::{self, held_task};
 use proto::temporal::api::query::v1::WorkflowQuery;
 use store::{ExecutionKey, NewRecord, Write};
 use uuid::Uuid;
@@ -67,6 +68,20 @@ impl Shard {
         let Err(error) = outcome else { return true };
         tracing::debug!(%run_id, %error, "an input of the shard's own was refused");
         !matches!(error, CallError::Unavailable(_))
+    }
+
+    /// Before a planned close: a worker that runs steps inside its workflow task must get the run again, or they would run twice.
+    pub(super) fn record_workers(&mut self) {
+        let workflows = self.cache.states().filter_map(Execution::workflow);
+        let held =
+            workflows.filter(|state| self.is_at_work() && held_task::has_unrecorded_worker(state));
+        for (namespace, run_id) in
+            Vec::from_iter(held.map(|state| (state.namespace_id, state.run_id)))
+        {
+            if let Some(namespace) = self.namespace(namespace).known() {
+                self.step_alone(&namespace, run_id, workflow::Input::ShardCloses.into());
+            }
+        }
     }
 
     /// Lets the engine decide what an input does to a run, and writes that. Returns the reply, and the commit that the

@@ -324,9 +324,6 @@ fn set_sticky(step: &mut Step<'_>, asked: Sticky, worker_version: Option<&Versio
     }
 }
 
-/// What Temporal's server shows as the claim of a task that was started inline.
-const INLINE_REQUEST_ID: &str = "request-from-RespondWorkflowTaskCompleted";
-
 /// The workflow task that follows a completion.
 struct Next<'a> {
     /// It is started inline, because the worker asked for that.
@@ -360,7 +357,7 @@ fn follow_up(
     let worker = started_task::Worker {
         identity,
         id: WorkerId::default(),
-        request_id: INLINE_REQUEST_ID,
+        request_id: started_task::INLINE_REQUEST_ID,
         sticky: true,
         resend: next.resend,
         build: next.build,
