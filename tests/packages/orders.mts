@@ -1,6 +1,6 @@
 // A user's typed program with the packed steadfast-workflows. The test also compiles it as CommonJS. Each `@ts-expect-error` must meet an error.
 
-import { NonRetryableError, StepError, WorkflowFailedError, connect, serve, workflow } from 'steadfast-workflows';
+import { NonRetryableError, StepError, WorkflowFailedError, connect, defineQuery, defineSignal, serve, workflow } from 'steadfast-workflows';
 
 const order = workflow('order', async (ctx, id: string, count: number) => {
   const price: number = await ctx.step('price', async ({ attempt }) => {
@@ -59,12 +59,44 @@ export async function mistakes(client: ReturnType<typeof connect>) {
   return workflow('mistakes', async (ctx) => {
     // @ts-expect-error The step's result is a number.
     const text: string = await ctx.step('count', async () => 1);
-    // @ts-expect-error A date is no duration.
-    await ctx.sleep(new Date());
+    // @ts-expect-error In edition 1, a Date comes back as text.
+    const date: Date = await ctx.step('date', () => new Date());
+    await ctx.sleep(date);
     // @ts-expect-error After a timeout, there is no value.
     const approver: string = await ctx.signal<string>('approve', { timeout: '1d' });
     return text + approver;
   });
+}
+
+type OrderId = string & { readonly brand: 'OrderId' };
+type Json = string | number | boolean | null | Json[] | { [key: string]: Json };
+interface Tree { at: Date; children: Tree[] }
+
+const pay = defineSignal<[amount: number]>('pay');
+const leave = defineSignal('leave');
+const balance = defineQuery<number, [currency: string]>('balance');
+
+export const account = workflow('account', async (ctx, id: OrderId, json: Json, tree: Tree) => {
+  const same: [OrderId, Json, Tree, Buffer] = await ctx.step('copy', (): [OrderId, Json, Tree, Buffer] => [id, json, tree, Buffer.from('')]);
+  ctx.on(pay, (amount) => amount.toFixed());
+  ctx.query(balance, (currency) => currency.length);
+  // @ts-expect-error The answer has the wrong type.
+  ctx.query(balance, (currency) => currency);
+  const next = await ctx.select({ pay, leave });
+  const amount: number = next.name === 'pay' ? next.value : await ctx.signal(pay);
+  const winner: number | void = await ctx.race([() => ctx.step('count', () => amount), () => ctx.sleep(tree.at)]);
+  return { winner, at: same[2].at };
+}, { edition: 2 });
+
+export async function typedMessages(client: ReturnType<typeof connect>, ...args: [OrderId, Json, Tree]) {
+  const handle = await client.signalWithStart(account, { id: args[0], args, signal: pay, signalArgs: [5] });
+  // @ts-expect-error The value has the wrong type.
+  await handle.signal(pay, '5');
+  // @ts-expect-error The argument is missing.
+  await handle.query(balance);
+  // @ts-expect-error The workflow needs arguments.
+  await client.schedule(account, { id: 'nightly', cron: '@daily' });
+  return (await handle.query(balance, 'EUR')) + (await handle.result()).at.getTime();
 }
 
 void main();

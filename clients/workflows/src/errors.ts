@@ -47,13 +47,13 @@ export class ChildError extends Error {
 }
 
 /**
- * Somebody has cancelled the run. If this error leaves the workflow's function, the run ends as
- * cancelled.
+ * Somebody has cancelled the run, or the code has stopped the call. If this error leaves the function
+ * of a cancelled run, that ends as cancelled.
  */
 export class CancelledError extends Error {
   override name = 'CancelledError';
-  constructor() {
-    super('the run is cancelled');
+  constructor(message = 'the run is cancelled') {
+    super(message);
   }
 }
 

@@ -1,4 +1,11 @@
-export { type Client, type ClientOptions, type StartOptions, connect } from './client/client.js';
+export {
+  type Client,
+  type ClientOptions,
+  type SignalWithStartOptions,
+  connect,
+} from './client/client.js';
+export type { ScheduleOptions } from './client/schedule.js';
+export type { SearchAttributes, StartOptions } from './client/start.js';
 export type { ConnectionOptions } from './transport/connection.js';
 export * from './errors.js';
 export type { Handle } from './client/handle.js';

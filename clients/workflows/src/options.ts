@@ -1,6 +1,6 @@
 // Checks of what users pass. JavaScript has no compiler that would notice a wrong name.
 
-import { inspect } from 'node:util';
+import { inspect, types } from 'node:util';
 import type { Duration, Retry } from './types.js';
 
 /** The longest delay that setTimeout takes. */
@@ -27,6 +27,13 @@ export function toMilliseconds(duration: Duration, what: string): number {
     );
   }
   return Math.min(Math.max(Math.ceil(ms), 1), CENTURY);
+}
+
+/** The same for a duration, or for the time from `now` to a date. */
+export function millisecondsUntil(end: Duration | Date, now: number, what: string): number {
+  if (!types.isDate(end)) return toMilliseconds(end, what);
+  if (Number.isNaN(end.getTime())) throw new TypeError(`${what} is an invalid Date`);
+  return toMilliseconds(end.getTime() - now, what);
 }
 
 function parseDuration(text: string): number {
@@ -68,6 +75,29 @@ export function checkName(name: unknown, what: string): asserts name is string {
   if (typeof name !== 'string' || name === '') {
     throw new TypeError(`${what} must be a text that is not empty, but is ${inspect(name)}`);
   }
+}
+
+/** A workflow, a signal or a query, or only its name. */
+export type Named = { readonly name: string } | string;
+
+export function nameOf(named: Named, what: string): string {
+  const name = typeof named === 'string' ? named : named?.name;
+  checkName(name, what);
+  return name;
+}
+
+/** The options that `serve` can also set, for all its workflows. */
+export function checkRunOptions({
+  edition,
+  maxParallelSteps,
+}: {
+  edition?: unknown;
+  maxParallelSteps?: number | undefined;
+}): void {
+  if (edition !== undefined && edition !== 1 && edition !== 2) {
+    throw new TypeError(`edition must be the number 1 or 2, but is ${inspect(edition)}`);
+  }
+  if (maxParallelSteps !== undefined) checkCount(maxParallelSteps, 'maxParallelSteps');
 }
 
 export function checkCount(count: number, what: string): void {

@@ -1,7 +1,7 @@
 // Hot reloads. A development server loads changed modules again in the same process, where the
 // workers of the earlier modules would go on with old code.
 
-import type { Workflow } from './workflow.js';
+import type { AnyWorkflow } from './workflow.js';
 
 interface Host {
   readonly taskQueue: string;
@@ -13,7 +13,7 @@ interface Host {
 interface Options {
   address?: string | readonly string[];
   namespace?: string;
-  workflows?: readonly Workflow[];
+  workflows?: readonly AnyWorkflow[];
   activities?: Readonly<Record<string, unknown>>;
 }
 

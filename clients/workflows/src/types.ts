@@ -3,24 +3,35 @@
 /** Milliseconds, or text such as "30s", "1h 30m" or "2 days". */
 export type Duration = number | string;
 
-/** A value after its way through the history, on which a Date becomes a string. */
-export type Stored<T> = unknown extends T
-  ? T
-  : T extends Uint8Array
-    ? Uint8Array
-    : T extends { toJSON(): infer Json }
-      ? Json
-      : T extends object
-        ? StoredObject<T>
-        : T;
+/** The version of the rules that a run follows. */
+export type Edition = 1 | 2;
 
-type StoredObject<T> = T extends ArrayBuffer | ArrayBufferView
+type Primitive = string | number | boolean | bigint | symbol | null | undefined | void;
+type Json =
+  string | number | boolean | null | undefined | readonly Json[] | { [key: string]: Json };
+
+/** A value after its way through the history. In edition 1, a Date becomes a string. */
+export type Stored<T, E extends Edition = 1> = unknown extends T
   ? T
-  : T extends ReadonlyMap<infer Key, infer Value>
-    ? Map<Stored<Key>, Stored<Value>>
+  : T extends Primitive | Json | ArrayBuffer | ArrayBufferView
+    ? T
+    : [T, E] extends [Date, 2]
+      ? Date
+      : T extends { toJSON(): infer Converted }
+        ? Converted
+        : StoredObject<T, E>;
+
+/** The compiler expands a written array type only when it needs it, so a type may contain itself. */
+type StoredObject<T, E extends Edition> =
+  T extends ReadonlyMap<infer Key, infer Value>
+    ? Map<Stored<Key, E>, Stored<Value, E>>
     : T extends ReadonlySet<infer Value>
-      ? Set<Stored<Value>>
-      : { [Key in keyof T]: Stored<T[Key]> };
+      ? Set<Stored<Value, E>>
+      : T extends readonly (infer Item)[]
+        ? Item[] extends T
+          ? Stored<Item, E>[]
+          : { [Index in keyof T]: Stored<T[Index], E> }
+        : { [Key in keyof T]: Stored<T[Key], E> };
 
 export interface Retry {
   /** How often it may run in all. The default is 10, and Infinity is allowed. */

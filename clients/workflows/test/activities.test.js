@@ -30,6 +30,15 @@ suite('a running activity', (it) => {
     assert.match(info.signal.reason.message, /no longer waits/);
   });
 
+  it('goes to another worker at once if its worker stops', async (stage) => {
+    await startLong(stage);
+    const handle = stage.client.handle(stage.id);
+    await stage.worker.stop({ grace: 0 });
+    const activities = { long: () => activityInfo().attempt };
+    await stage.serve((ctx) => ctx.activity('long'), { activities });
+    assert.equal(await handle.result({ signal: AbortSignal.timeout(60_000) }), 2);
+  });
+
   it('needs no permit while it waits for another run', async (stage) => {
     const below = (depth) => depth && stage.client.run('main', { args: [depth - 1] });
     const code = async (ctx, depth) => 1 + (await ctx.activity('below', [depth]));

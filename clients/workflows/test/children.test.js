@@ -105,7 +105,7 @@ suite(
         const isFirst = total === undefined;
         ctx.on('add', (count) => (total += count));
         if (!isFirst) return ctx.until(() => total > 0).then(() => total);
-        await ctx.step('last', () => stage.client.handle(stage.id).signal('add', 5));
+        void ctx.step('last', () => stage.client.handle(stage.id).signal('add', 5));
         return ctx.continueAsNew(0);
       };
       assert.equal(await stage.run(code), 5);

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { isMistake, workflow } from '../dist/index.js';
 import { replay } from '../dist/testing.js';
-import { raise, suite } from './support.js';
+import { raise, suiteIn, until, untilAborted } from './support.js';
 
 const GUIDE = readFileSync(new URL('../../../docs/guides/small-sdk.md', import.meta.url), 'utf8');
 const EXAMPLES = Array.from(GUIDE.matchAll(/^```js\n(.*?)^```/gms), ([, code]) => code);
@@ -30,7 +30,7 @@ async function start(stage, name, args, globals) {
   return worker.start(name, { id: stage.id, args });
 }
 
-suite('the guide', (it) => {
+suiteIn([2], 'the guide', (it) => {
   it('the first program charges once, although it runs twice', async (stage) => {
     const lines = [];
     const log = async (line) => {
@@ -48,6 +48,23 @@ suite('the guide', (it) => {
     const run = await start(stage, 'pay', ['7'], { charge });
     assert.equal(await run.result(), 'declined');
     assert.deepEqual(await stage.outcomes(), ['charge 1 failed']);
+  });
+
+  it('an album resizes each file', async (stage) => {
+    const run = await start(stage, 'album', [['a', 'b']], { resize: (file) => `small ${file}` });
+    assert.deepEqual(await run.result(), ['small a', 'small b']);
+  });
+
+  it('a quote gives up at its deadline', async (stage) => {
+    const askSupplier = (id, signal) => untilAborted({ signal });
+    const run = await start(stage, 'quote', ['7', new Date(Date.now() + 100)], { askSupplier });
+    assert.equal(await run.result(), 'no offer');
+  });
+
+  it('a billing is started later, and gets a schedule', async (stage) => {
+    await example('client.schedule(', { client: stage.client });
+    const url = `${stage.server.url}/api/v1/namespaces/default/schedules/monthly-billing`;
+    await until(async () => (await (await fetch(url)).json()).info.futureActionTimes.length > 0);
   });
 
   it('a cart takes signals and a query', async (stage) => {

@@ -17,15 +17,19 @@ async function ownStage(outer, ...flags) {
   return stage;
 }
 
+async function restartableStage(outer) {
+  const folder = mkdtempSync(join(tmpdir(), 'outages-'));
+  outer.defer(() => rmSync(folder, { recursive: true }));
+  const ports = ['--port', await freePort(), '--http-port', await freePort()];
+  return ownStage(outer, '-f', join(folder, 'db'), ...ports);
+}
+
 const untilRunning = (stage) =>
   until(async () => (await stage.states()).includes('long 1 running'));
 
 suite('a step runs once', (it) => {
   it('if the server restarts while its worker stops', async (outer) => {
-    const folder = mkdtempSync(join(tmpdir(), 'outages-'));
-    outer.defer(() => rmSync(folder, { recursive: true }));
-    const ports = ['--port', await freePort(), '--http-port', await freePort()];
-    const stage = await ownStage(outer, '-f', join(folder, 'db'), ...ports);
+    const stage = await restartableStage(outer);
     const end = gate();
     const code = (ctx) => stage.step(ctx, 'long', () => end);
     await stage.start(code, { taskTimeout: '1m' });
@@ -37,6 +41,22 @@ suite('a step runs once', (it) => {
     await stage.serve(code);
     const result = await stage.client.handle(stage.id).result();
     assert.deepEqual([result, stage.ran], ['done', ['long']]);
+  });
+
+  it('if the server is stopped and started before the first commit of its run', async (outer) => {
+    const [stage, end] = [await restartableStage(outer), gate()];
+    const code = (ctx, name) => stage.step(ctx, name, () => end);
+    for (let workers = 0; workers < 3; workers++) await stage.serve(code);
+    const names = [...'abcdefghijkl'];
+    const handles = await Promise.all(
+      names.map((it) => stage.client.start('main', { args: [it] })),
+    );
+    await until(() => stage.ran.length === names.length);
+    await stage.server.stop();
+    await stage.server.restart();
+    end.open();
+    await Promise.all(handles.map((handle) => handle.result()));
+    assert.deepEqual(stage.ran.toSorted(), names);
   });
 
   it('if the answer to a commit is lost', async (stage) => {

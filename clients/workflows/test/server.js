@@ -14,7 +14,11 @@ export function startServer(settings = {}) {
     '--dynamic-config-value',
     `${key}=${JSON.stringify(value)}`,
   ]);
-  return startWithFlags(['--headless', '--log-level', 'error', ...flags]);
+  const attributes = ['Customer=Keyword', 'Due=Datetime'].flatMap((it) => [
+    '--search-attribute',
+    it,
+  ]);
+  return startWithFlags(['--headless', '--log-level', 'error', ...attributes, ...flags]);
 }
 
 export async function listen(server) {

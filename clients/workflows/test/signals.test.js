@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict';
 import { raise, suite, untilAborted } from './support.js';
 
-const send = (stage, ...signal) => stage.client.handle(stage.id).signal(...signal);
-
 /** Starts a run, and sends it these signals before there is a worker. */
 async function withBacklog(stage, signals, code) {
   const handle = await stage.client.start('main', { id: stage.id });
@@ -182,7 +180,7 @@ suite('handlers, conditions and queries', (it) => {
       const state = { done: 0, isPaused: false };
       ctx.on('pause', (isPaused) => (state.isPaused = isPaused));
       ctx.query('state', (field) => state[field]);
-      await ctx.step('first', () => send(stage, 'pause', true));
+      await ctx.step('first', () => stage.signal('pause', true));
       await ctx.sleep(1);
       const isEarly = await ctx.until(() => !state.isPaused, { timeout: 1 });
       state.done = await stage.step(ctx, 'second', () => 2);

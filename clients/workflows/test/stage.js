@@ -32,6 +32,8 @@ export class Stage {
   errors = [];
   /** The names of the steps that `step` has begun. */
   ran = [];
+  /** That of its workers. */
+  edition = undefined;
   #cleanUps = [];
 
   /** `scale` is the factor for the test's time windows. */
@@ -57,6 +59,7 @@ export class Stage {
     const worker = await serve({
       ...this.options,
       workflows: code ? [workflow('main', code)] : [],
+      edition: this.edition,
       ...options,
     });
     this.defer(() => worker.stop({ grace: 0 }));
@@ -71,6 +74,11 @@ export class Stage {
 
   async run(code, options, workerOptions) {
     return (await this.start(code, options, workerOptions)).result();
+  }
+
+  /** Sends a signal to the run. */
+  signal(...signal) {
+    return this.client.handle(this.id).signal(...signal);
   }
 
   /** A step that notes each of its attempts. By default it returns its name. */

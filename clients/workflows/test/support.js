@@ -44,3 +44,14 @@ export function launch(stage, file, ...args) {
   stage.defer(() => child.kill('SIGKILL'));
   return program;
 }
+
+/** Like `suite`, for workers of these editions. */
+export function suiteIn(editions, title, define, settings) {
+  const defineAll = (it) => {
+    for (const edition of editions) {
+      define((name, test) =>
+        it(`${name} (edition ${edition})`, (stage) => test(Object.assign(stage, { edition }))));
+    }
+  };
+  suite(title, defineAll, settings);
+}

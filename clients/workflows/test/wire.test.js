@@ -15,7 +15,9 @@ const TIMES = ['.google.protobuf.Duration', '.google.protobuf.Timestamp'];
 const PAYLOADS = '.temporal.api.common.v1.Payloads';
 const readText = (path) => readFileSync(new URL(path, import.meta.url), 'utf8');
 const SOURCE = readText('../src/wire/messages.ts') + readText('../src/wire/rpcs.ts');
-const STREAMS = readText('../../../crates/proto/proto/steadfast/api/v1/stream.proto');
+const OWN_MESSAGES = ['stream', 'held_task']
+  .map((name) => readText(`../../../crates/proto/proto/steadfast/api/v1/${name}.proto`))
+  .join('');
 
 const shortName = (field) => field.name.replace(/(Event|Command)Attributes$/, '');
 
@@ -94,9 +96,9 @@ function compare(type, message) {
 }
 
 /** The official library lacks the server's own service, so its fields are looked up as text. */
-function isOfStreams(field) {
+function isOwn(field) {
   const [name, number] = field.match(/\w+/g);
-  return STREAMS.includes(` ${name.replace(/[A-Z]/g, '_$&').toLowerCase()} = ${number};`);
+  return OWN_MESSAGES.includes(` ${name.replace(/[A-Z]/g, '_$&').toLowerCase()} = ${number};`);
 }
 
 describe('messages', () => {
@@ -112,7 +114,7 @@ describe('messages', () => {
     const declared = ofRpcs.match(/\w+: \[\d+,/g);
     assert.ok(declared.length > 100);
     assert.deepEqual(
-      declared.filter((field) => !seen.has(field) && !isOfStreams(field)),
+      declared.filter((field) => !seen.has(field) && !isOwn(field)),
       [],
     );
   });

@@ -1,18 +1,22 @@
 // Starts runs.
 
-import { randomUUID } from 'node:crypto';
-import { CONNECTION_OPTIONS, Connection, type ConnectionOptions } from '../transport/connection.js';
-import { AlreadyStartedError, ServerError } from '../errors.js';
-import { type Ending, type Handle, RunHandle } from './handle.js';
-import type { WorkflowTask } from '../wire/messages.js';
-import type { Request } from '../wire/rpcs.js';
-import { checkName, checkOptions, toTaskTimeout } from '../options.js';
+import { AlreadyStartedError } from '../errors.js';
+import { type Named, checkName, checkOptions, nameOf } from '../options.js';
 import { warnOfOldCode } from '../reloads.js';
-import { pack } from '../wire/payloads.js';
-import type { Duration, Stored, Workflow } from '../workflow.js';
+import {
+  CONNECTION_OPTIONS,
+  Connection,
+  type ConnectionOptions,
+  hasCode,
+} from '../transport/connection.js';
+import type { WorkflowTask } from '../wire/messages.js';
+import type { Edition, SignalDefinition, Stored, Workflow } from '../workflow.js';
+import { type Ending, type Handle, RunHandle, packSignal } from './handle.js';
+import { type Description, isOpen } from './status.js';
+import { type ScheduleOptions, deleteSchedule, toSchedule, upsertSchedule } from './schedule.js';
+import { type StartOptions, type StartRequest, startRequest } from './start.js';
 
-const REJECT_DUPLICATE = 3;
-const START_OPTIONS = ['id', 'args', 'taskQueue', 'taskTimeout', 'ifExists'];
+const WORKFLOW = 'the name of the workflow to start';
 
 export interface ClientOptions extends ConnectionOptions {
   /** Where runs wait for a worker. The default is "default". */
@@ -20,42 +24,60 @@ export interface ClientOptions extends ConnectionOptions {
 }
 export const CLIENT_OPTIONS = ['taskQueue', ...CONNECTION_OPTIONS];
 
-export interface StartOptions<Args extends unknown[] = unknown[]> {
-  /** The workflow id. The default is random. */
-  id?: string | undefined;
-  args?: Args;
-  taskQueue?: string | undefined;
-  /**
-   * How long after a worker's death another one goes on. The default is 10 seconds, and the most is
-   * 2 minutes.
-   */
-  taskTimeout?: Duration | undefined;
-  /**
-   * With "fail", the default, an open run with this id is an error. With "join", the caller gets
-   * that run, also if it has closed.
-   */
-  ifExists?: 'fail' | 'join' | undefined;
-}
-
 /** The options are required if the workflow needs arguments. */
 type OptionsFor<Args extends unknown[]> = [] extends Args
   ? [options?: StartOptions<Args>]
   : [options: StartOptions<Args> & { args: Args }];
 
+/** `args` is required if the workflow needs arguments. */
+type WithArgs<Options, Args extends unknown[]> = Options &
+  ([] extends Args ? unknown : { args: Args });
+
+export interface SignalWithStartOptions<
+  Args extends unknown[] = unknown[],
+  Values extends unknown[] = unknown[],
+> extends Omit<StartOptions<Args>, 'ifExists'> {
+  id: string;
+  signal: SignalDefinition<Values> | string;
+  signalArgs?: NoInfer<Values>;
+}
+
 export interface Starter {
   // The typed overloads come last, because TypeScript 7 explains a wrong call by the last one.
   /** Starts a run, and waits for its result. */
   run<Result = unknown>(workflow: string, options?: StartOptions): Promise<Result>;
-  run<Args extends unknown[], Result>(
-    workflow: Workflow<Args, Result>,
+  run<Args extends unknown[], Result, E extends Edition = 1>(
+    workflow: Workflow<Args, Result, E>,
     ...options: NoInfer<OptionsFor<Args>>
-  ): Promise<Stored<Result>>;
+  ): Promise<Stored<Result, E>>;
   /** Returns when the start is on disk. */
   start<Result = unknown>(workflow: string, options?: StartOptions): Promise<Handle<Result>>;
-  start<Args extends unknown[], Result>(
-    workflow: Workflow<Args, Result>,
+  start<Args extends unknown[], Result, E extends Edition = 1>(
+    workflow: Workflow<Args, Result, E>,
     ...options: NoInfer<OptionsFor<Args>>
-  ): Promise<Handle<Stored<Result>>>;
+  ): Promise<Handle<Stored<Result, E>>>;
+  /** Signals the open run with this id, and first starts one if there is none. */
+  signalWithStart<Result = unknown, Values extends unknown[] = unknown[]>(
+    workflow: string,
+    options: SignalWithStartOptions<unknown[], Values>,
+  ): Promise<Handle<Result>>;
+  signalWithStart<
+    Args extends unknown[],
+    Result,
+    E extends Edition = 1,
+    Values extends unknown[] = unknown[],
+  >(
+    workflow: Workflow<Args, Result, E>,
+    options: WithArgs<SignalWithStartOptions<NoInfer<Args>, Values>, NoInfer<Args>>,
+  ): Promise<Handle<Stored<Result, E>>>;
+  /** Creates a schedule, or replaces the settings of the one with this id. */
+  schedule(workflow: string, options: ScheduleOptions): Promise<void>;
+  schedule<Args extends unknown[], E extends Edition = 1>(
+    workflow: Workflow<Args, unknown, E>,
+    options: NoInfer<WithArgs<ScheduleOptions<Args>, Args>>,
+  ): Promise<void>;
+  /** Deletes the schedule, if it exists. Its open runs go on. */
+  unschedule(id: string): Promise<void>;
   /** The latest run with this workflow id. */
   handle<Result = unknown>(workflowId: string): Handle<Result>;
 }
@@ -91,31 +113,34 @@ export function createStarter(
   taskQueue: string,
   eager: (workflow: string, taskQueue: string) => EagerPermit | undefined,
 ): Starter {
-  const start = async (
-    workflow: { name: string } | string,
-    options: StartOptions = {},
-  ): Promise<Handle<never>> => {
-    const name = typeof workflow === 'string' ? workflow : workflow?.name;
+  const start = async (workflow: Named, options: StartOptions = {}): Promise<Handle<never>> => {
+    const name = nameOf(workflow, WORKFLOW);
     const request = startRequest(name, options, taskQueue);
     if (typeof workflow !== 'string') warnOfOldCode(workflow, request.taskQueue.name);
-    const permit = eager(name, request.taskQueue.name);
+    const permit = request.workflowStartDelay ? undefined : eager(name, request.taskQueue.name);
+    request.requestEagerExecution = permit !== undefined;
     try {
-      const { runId, eagerWorkflowTask } = await connection.call('StartWorkflowExecution', {
-        ...request,
-        requestEagerExecution: permit !== undefined,
-      });
-      return new RunHandle(connection, request.workflowId, runId, permit?.(eagerWorkflowTask));
+      const { runId, eagerWorkflowTask } = await connection.call('StartWorkflowExecution', request);
+      const ending = permit?.(eagerWorkflowTask);
+      return new RunHandle(connection, request.workflowId, { runId, firstRunId: runId, ending });
     } catch (error) {
       void permit?.();
-      if (!(error instanceof ServerError && error.code === 'ALREADY_EXISTS')) throw error;
+      if (!hasCode(error, 'ALREADY_EXISTS')) throw error;
       if (options.ifExists !== 'join') throw new AlreadyStartedError(request.workflowId);
-      return new RunHandle(connection, request.workflowId);
+      return join(connection, request, await describe(connection, request.workflowId));
     }
   };
   return {
     start,
-    run: async (workflow: { name: string } | string, options?: StartOptions) =>
+    run: async (workflow: Named, options?: StartOptions) =>
       (await start(workflow, options)).result(),
+    signalWithStart: (workflow: Named, options: SignalWithStartOptions) =>
+      signalWithStart(connection, workflow, options, taskQueue),
+    schedule: async (workflow: Named, options: ScheduleOptions) => {
+      const schedule = toSchedule(nameOf(workflow, WORKFLOW), options, taskQueue);
+      await upsertSchedule(connection, options.id, schedule);
+    },
+    unschedule: (id) => deleteSchedule(connection, id),
     handle(workflowId) {
       checkName(workflowId, 'the workflow id');
       return new RunHandle(connection, workflowId);
@@ -123,30 +148,54 @@ export function createStarter(
   };
 }
 
-type StartRequest = Request<'StartWorkflowExecution'> & {
-  workflowId: string;
-  taskQueue: { name: string };
-};
+type RunInfo = Description['workflowExecutionInfo'];
 
-function startRequest(name: string, options: StartOptions, defaultQueue: string): StartRequest {
-  checkName(name, 'the name of the workflow to start');
-  checkOptions(options, START_OPTIONS, `the start of workflow "${name}"`);
-  const { id = randomUUID(), args = [], taskQueue = defaultQueue, ifExists = 'fail' } = options;
-  checkName(id, 'id');
-  checkName(taskQueue, 'taskQueue');
-  if (!Array.isArray(args)) {
-    throw new TypeError(`args must be an array with the arguments of workflow "${name}"`);
+async function describe(
+  connection: Connection,
+  workflowId: string,
+  runId?: string,
+): Promise<RunInfo> {
+  const execution = { workflowId, runId };
+  return (await connection.call('DescribeWorkflowExecution', { execution })).workflowExecutionInfo;
+}
+
+/** The handle of an existing run, which must be of the workflow that the caller has named. */
+function join(
+  connection: Connection,
+  { workflowId, workflowType }: StartRequest,
+  run: RunInfo,
+): Handle<never> {
+  if (run?.type?.name !== workflowType?.name) {
+    const message = `the id "${workflowId}" belongs to a run of workflow "${run?.type?.name}", and not of "${workflowType?.name}"`;
+    throw Object.assign(new AlreadyStartedError(workflowId), { message });
   }
-  if (ifExists !== 'fail' && ifExists !== 'join') {
-    throw new TypeError(`ifExists must be "fail" or "join", but is "${ifExists}"`);
-  }
-  return {
-    workflowId: id,
-    workflowType: { name },
-    taskQueue: { name: taskQueue },
-    input: pack(args, `the input of workflow "${name}"`),
-    workflowTaskTimeout: toTaskTimeout(options.taskTimeout),
-    workflowIdReusePolicy: ifExists === 'join' ? REJECT_DUPLICATE : undefined,
-    requestId: randomUUID(),
-  };
+  const origin = { joinedRunId: run?.execution?.runId, firstRunId: run?.firstRunId };
+  return new RunHandle(connection, workflowId, origin);
+}
+
+async function signalWithStart(
+  connection: Connection,
+  workflow: Named,
+  options: SignalWithStartOptions,
+  taskQueue: string,
+): Promise<Handle<never>> {
+  const { signal, signalArgs = [], ...start } = options ?? {};
+  checkName(start.id, 'the id for signalWithStart');
+  if ('ifExists' in start) throw new TypeError('signalWithStart has no option "ifExists"');
+  if (!Array.isArray(signalArgs)) throw new TypeError('signalArgs must be an array');
+  const request = startRequest(nameOf(workflow, WORKFLOW), start, taskQueue);
+  const { signalName, input: signalInput } = packSignal(signal, signalArgs);
+  // The server would also signal a run of another workflow, so that is refused first.
+  const known = await describe(connection, request.workflowId).catch((error: unknown) => {
+    if (!hasCode(error, 'NOT_FOUND')) throw error;
+  });
+  const joined = known && isOpen(known) ? join(connection, request, known) : undefined;
+  const { runId, started } = await connection.call('SignalWithStartWorkflowExecution', {
+    ...request,
+    signalName,
+    signalInput,
+  });
+  if (started) return new RunHandle(connection, request.workflowId, { runId, firstRunId: runId });
+  if (joined && runId === known?.execution?.runId) return joined;
+  return join(connection, request, await describe(connection, request.workflowId, runId));
 }

@@ -2,15 +2,17 @@
 
 import { randomUUID } from 'node:crypto';
 import { WorkflowFailedError, WorkflowStuckError } from '../errors.js';
-import { checkName, checkOptions } from '../options.js';
+import { type Named, checkOptions, nameOf } from '../options.js';
 import { WAKE_SIGNAL } from '../run/signals.js';
-import type { CallOptions, Connection } from '../transport/connection.js';
+import { type CallOptions, type Connection, hasCode } from '../transport/connection.js';
 import { whileWaiting } from '../waiting.js';
-import type { HistoryEvent } from '../wire/messages.js';
+import type { HistoryEvent, Payload } from '../wire/messages.js';
 import { pack, unpack } from '../wire/payloads.js';
+import type { QueryDefinition, SignalDefinition } from '../workflow.js';
 import { query } from './query.js';
 import {
   type Description,
+  ExecutionStatus,
   type RunStatus,
   failureIn,
   isFailing,
@@ -20,7 +22,6 @@ import {
 } from './status.js';
 
 const CLOSE_EVENT = 2;
-const ExecutionStatus = { running: 1, completed: 2, paused: 8 };
 /** The deadlines of the long polls. Between two, the caller looks whether the run is stuck. */
 const WAIT = { first: 4000, max: 32_000 };
 
@@ -35,26 +36,65 @@ export interface Handle<Result = unknown> {
   result(options?: { signal?: AbortSignal | undefined }): Promise<Result>;
   /** Returns when the signal is on disk. A handler gets all values, and `ctx.signal` the first. */
   signal(name: string, ...values: unknown[]): Promise<void>;
+  signal<Values extends unknown[]>(
+    signal: SignalDefinition<Values>,
+    ...values: NoInfer<Values>
+  ): Promise<void>;
   /** Calls what the run has registered with `ctx.query`, also after its end. It needs a worker. */
   query<Answer = unknown>(name: string, ...args: unknown[]): Promise<Answer>;
+  query<Answer, Args extends unknown[]>(
+    query: QueryDefinition<Answer, Args>,
+    ...args: NoInfer<Args>
+  ): Promise<Answer>;
   /** The state of the run now. It needs no worker. */
   status(): Promise<RunStatus>;
+  /** Asks the run to cancel, and does not wait for its end. */
   cancel(): Promise<void>;
+  /** Ends the run at once, without its clean-up. */
+  terminate(reason?: string): Promise<void>;
+}
+
+/** The run of a handle. Without one, the handle is for whichever run has the workflow id. */
+interface Origin {
+  /** Set if the caller has started the run. */
+  runId?: string;
+  joinedRunId?: string;
+  /** All runs that follow from it by a continue-as-new, a retry or a reset have this too. */
+  firstRunId?: string;
+  /** It is there if this process drives the run. */
+  ending?: Promise<Ending>;
+}
+
+export function packSignal(
+  signal: Named,
+  values: unknown[],
+): { signalName: string; input: Payload[] } {
+  const signalName = nameOf(signal, 'the name of a signal');
+  if (signalName === WAKE_SIGNAL)
+    throw new TypeError(`the signal "${signalName}" is reserved for workers`);
+  // A handler in another language may refuse an argument that it does not expect.
+  const count = values.findLastIndex((value) => value !== undefined) + 1;
+  return { signalName, input: pack(values.slice(0, count), `the value of signal "${signalName}"`) };
 }
 
 export class RunHandle<Result> implements Handle<Result> {
+  readonly runId?: string;
   readonly #connection: Connection;
+  readonly #firstRunId?: string;
+  /** The latest of its runs that it knows. */
+  #knownRunId?: string;
   #ending?: Promise<Ending>;
 
-  /** `ending` is there if this process drives the run. */
   constructor(
     connection: Connection,
     readonly workflowId: string,
-    readonly runId?: string,
-    ending?: Promise<Ending>,
+    origin: Origin = {},
   ) {
+    this.runId = origin.runId;
     this.#connection = connection;
-    this.#ending = ending;
+    this.#firstRunId = origin.firstRunId;
+    this.#knownRunId = origin.runId ?? origin.joinedRunId;
+    this.#ending = origin.ending;
   }
 
   async result(options: { signal?: AbortSignal | undefined } = {}): Promise<Result> {
@@ -70,35 +110,79 @@ export class RunHandle<Result> implements Handle<Result> {
     throw new WorkflowFailedError(this.workflowId, status, cause);
   }
 
-  async signal(name: string, ...values: unknown[]): Promise<void> {
-    checkName(name, 'the name of a signal');
-    if (name === WAKE_SIGNAL) throw new TypeError(`the signal "${name}" is reserved for workers`);
-    // A handler in another language may refuse an argument that it does not expect.
-    const count = values.findLastIndex((value) => value !== undefined) + 1;
-    await this.#connection.call('SignalWorkflowExecution', {
-      workflowExecution: { workflowId: this.workflowId },
-      signalName: name,
-      input: pack(values.slice(0, count), `the value of signal "${name}"`),
-      requestId: randomUUID(),
-    });
+  async signal(signal: Named, ...values: unknown[]): Promise<void> {
+    const request = { ...packSignal(signal, values), requestId: randomUUID() };
+    for (;;) {
+      const workflowExecution = { workflowId: this.workflowId, runId: this.#knownRunId };
+      try {
+        await this.#connection.call('SignalWorkflowExecution', { ...request, workflowExecution });
+        return;
+      } catch (error) {
+        const mayHaveSuccessor = hasCode(error, 'NOT_FOUND') && workflowExecution.runId;
+        if (!mayHaveSuccessor || (await this.#latestRunId()) === workflowExecution.runId)
+          throw error;
+      }
+    }
   }
 
-  async query<Answer>(name: string, ...args: unknown[]): Promise<Answer> {
-    checkName(name, 'the name of a query');
-    return (await whileWaiting(query(this.#connection, this.workflowId, name, args))) as Answer;
+  async query<Answer>(named: Named, ...args: unknown[]): Promise<Answer> {
+    const name = nameOf(named, 'the name of a query');
+    const execution = {
+      workflowId: this.workflowId,
+      runId: this.#knownRunId && (await this.#latestRunId()),
+    };
+    return (await whileWaiting(query(this.#connection, execution, name, args))) as Answer;
   }
 
   async status(): Promise<RunStatus> {
-    const latest = await this.#describe(undefined);
-    const isOfThisChain = !this.runId || latest.workflowExecutionInfo?.firstRunId === this.runId;
-    return this.#statusOf(isOfThisChain ? latest : await this.#describe(this.runId));
+    return this.#statusOf(await this.#describeLatest());
   }
 
   async cancel(): Promise<void> {
-    await this.#connection.call('RequestCancelWorkflowExecution', {
+    const request = { ...this.#chain(), requestId: randomUUID() };
+    await this.#unlessClosed(this.#connection.call('RequestCancelWorkflowExecution', request));
+  }
+
+  async terminate(reason?: string): Promise<void> {
+    if (reason !== undefined && typeof reason !== 'string')
+      throw new TypeError('the reason must be a text');
+    await this.#unlessClosed(
+      this.#connection.call('TerminateWorkflowExecution', { ...this.#chain(), reason }),
+    );
+  }
+
+  #chain(): { workflowExecution: { workflowId: string }; firstExecutionRunId?: string } {
+    return {
       workflowExecution: { workflowId: this.workflowId },
-      requestId: randomUUID(),
-    });
+      firstExecutionRunId: this.#firstRunId,
+    };
+  }
+
+  /** The server also answers NOT_FOUND for a run that has closed, which needs nothing more. */
+  async #unlessClosed(call: Promise<unknown>): Promise<void> {
+    try {
+      await call;
+    } catch (error) {
+      if (!hasCode(error, 'NOT_FOUND')) throw error;
+      if (!this.#firstRunId) await this.#describe(undefined);
+    }
+  }
+
+  async #latestRunId(): Promise<string | undefined> {
+    return (await this.#describeLatest()).workflowExecutionInfo?.execution?.runId;
+  }
+
+  /** The last of the handle's runs. A later run that only has the same id is none of them. */
+  async #describeLatest(): Promise<Description> {
+    let run = await this.#describe(undefined);
+    if (!this.#knownRunId) return run;
+    if (run.workflowExecutionInfo?.firstRunId !== this.#firstRunId) {
+      let runId: string | undefined = this.#knownRunId;
+      for (; runId; runId = nextRunId(await this.#pollClose(runId)))
+        run = await this.#describe(runId);
+    }
+    this.#knownRunId = run.workflowExecutionInfo?.execution?.runId;
+    return run;
   }
 
   async #statusOf(run: Description): Promise<RunStatus> {
@@ -126,7 +210,7 @@ export class RunHandle<Result> implements Handle<Result> {
   /** Follows the run's retries and continuations, until the last one has closed. */
   async #follow(signal?: AbortSignal): Promise<HistoryEvent> {
     const persistent = { retryFor: Infinity, signal };
-    let { runId } = this;
+    let runId = this.#knownRunId;
     let timeout = WAIT.first;
     // Without a run id, the server has not answered yet, and may be at another address.
     let options: CallOptions = runId ? persistent : { signal };

@@ -7,6 +7,7 @@ import { SDK_NAME, toError } from '../wire/failures.js';
 import type { HistoryEvent } from '../wire/messages.js';
 import type { Response } from '../wire/rpcs.js';
 
+export const ExecutionStatus = { running: 1, completed: 2, paused: 8 };
 /** A run is stuck from this attempt of a failing workflow task on. */
 export const FAILURES_REPORTED = 3;
 /** During a rolling deployment, only some workers of a queue have these faults. */
@@ -96,4 +97,8 @@ export async function whyStuck(
   const time = Date.now() - (end?.eventTime ?? 0);
   const allHaveTried = attempts > workers * PER_WORKER.attempts || time > workers * PER_WORKER.time;
   return allHaveTried ? cause : undefined;
+}
+
+export function isOpen({ status }: { status?: number }): boolean {
+  return status === ExecutionStatus.running || status === ExecutionStatus.paused;
 }

@@ -1,7 +1,7 @@
 // The commands that a run's code has caused, until the history shows them. A command and its event
 // have the same key.
 
-import type { Command } from '../wire/messages.js';
+import { type Command, CommandType, type Failure } from '../wire/messages.js';
 import { sizeOf } from '../wire/payloads.js';
 
 /** A commit stays below this, unless one command is larger. gRPC's usual limit is twice as much. */
@@ -17,6 +17,8 @@ export class Commands {
   readonly #activities = new Starts();
   readonly #children = new Starts();
   readonly #sent = new Set<string>();
+  /** How many markers of steps are sent, and not in the history yet. */
+  #sentSteps = 0;
   #markerBytes = 0;
 
   /** A run that is ending, by a close or a fault, sends only its markers. */
@@ -60,6 +62,16 @@ export class Commands {
     return this.#sent.delete(key) || this.#leave(key);
   }
 
+  /**
+   * The history has the marker of a step. Returns whether it is one that was sent, and so need not be
+   * read: the events that follow a commit begin with its own.
+   */
+  confirmStep(): boolean {
+    if (this.#sentSteps === 0) return false;
+    this.#sentSteps--;
+    return true;
+  }
+
   /** The activity or the child with this key has ended, which makes room for another one. */
   ended(key: string): void {
     this.#activities.pending.delete(key);
@@ -69,9 +81,10 @@ export class Commands {
   /** The commands of the next commit. */
   take(): Command[] {
     const entries = this.#nextCommit(this.#ready());
-    for (const [key] of entries) {
+    for (const [key, command] of entries) {
       this.#leave(key);
-      this.#sent.add(key);
+      if (command.recordMarker?.details?.step) this.#sentSteps++;
+      else this.#sent.add(key);
     }
     return entries.map(([, command]) => command);
   }
@@ -128,6 +141,10 @@ class Starts {
     this.pending.add(key);
     return true;
   }
+}
+
+export function failCommand(failure: Failure): Command {
+  return { commandType: CommandType.failWorkflowExecution, failWorkflowExecution: { failure } };
 }
 
 function commandSize(command: Command): number {

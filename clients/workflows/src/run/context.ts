@@ -1,41 +1,49 @@
 // The `ctx` of a run. Its methods are bound, so code may destructure it.
 
-import { checkName } from '../options.js';
+import { type Named, checkName, nameOf } from '../options.js';
 import type { Payload } from '../wire/messages.js';
-import { unpack } from '../wire/payloads.js';
-import type { Context } from '../workflow.js';
+import type { Context, Logger } from '../workflow.js';
 import type { Call } from './calls/call.js';
 import * as create from './calls/create.js';
 import { fail } from './ending.js';
+import { race } from './race.js';
 import type { Run } from './run.js';
 import { type Scope, currentScope, inScope } from './scope.js';
 
 type Callback = (...args: never) => unknown;
 
 export function createContext(run: Run): Context {
+  let logger: Logger | undefined;
   return {
+    edition: run.rules.edition,
     workflowId: run.facts.workflowId,
     runId: run.facts.runId,
     step: method(run, 'step', create.step),
     sleep: method(run, 'sleep', create.sleep),
     signal: method(run, 'signal', create.signal),
+    select: method(run, 'select', create.selection),
     until: method(run, 'until', create.condition),
     activity: method(run, 'activity', create.activity),
     child: method(run, 'child', create.child),
     startChild: method(run, 'startChild', create.detachedChild),
     continueAsNew: method(run, 'continueAsNew', create.continuation),
-    on: (name, handler) => setHandler(run, name, handler),
-    query: (name, handler) => setQuery(run, name, handler),
+    on: (name: Named, handler: Callback) => setHandler(run, name, handler),
+    query: (name: Named, handler: Callback) => setQuery(run, name, handler),
     shield: (code) => shield(run, code),
+    race: (branches) => checkedRace(run, branches),
+    now: () => run.clock.now,
+    get log() {
+      return (logger ??= createLogger(run));
+    },
     patched: (name) => patched(run, name),
     get isCancelled() {
-      return run.cancellation.isRequested;
+      return run.rules.isCancelled;
     },
     get allHandlersFinished() {
       return run.runningHandlers === 0;
     },
     get shouldContinueAsNew() {
-      return run.shouldContinueAsNew;
+      return run.rules.shouldContinueAsNew;
     },
   };
 }
@@ -54,22 +62,29 @@ function method<Args extends unknown[]>(
   };
 }
 
-function setHandler(run: Run, name: string, handler: Callback): () => void {
-  checkName(name, 'the name of a signal');
+function setHandler(run: Run, signal: Named, handler: Callback): () => void {
+  const name = nameOf(signal, 'the name of a signal');
   create.checkFunction(handler, `ctx.on("${name}", (value) => …)`);
   run.checkCall('on');
-  const scope: Scope = { ...currentScope(), run, kind: 'workflow', isHandler: true };
-  return run.signals.setHandler(name, (input) => {
+  const scope: Scope = {
+    ...currentScope(),
+    run,
+    kind: 'workflow',
+    isHandler: true,
+    race: undefined,
+  };
+  return run.rules.signals.setHandler(name, (input) => {
     run.isAwake = true;
     const args = readSignal(run, name, input);
-    if (args) void inScope(scope, () => runHandler(run, () => handler(...(args as never))));
+    const code = (): unknown => handler(...(args as never));
+    if (args) void run.traced(() => inScope(scope, () => runHandler(run, code)));
   });
 }
 
 /** No deployment could mend a signal that cannot be read, so it does not make the run stuck. */
 function readSignal(run: Run, name: string, input: Payload[]): unknown[] | undefined {
   try {
-    return unpack(input, `the value of signal "${name}"`);
+    return run.unpack(input, `the value of signal "${name}"`);
   } catch (error) {
     run.warnings.add('lost-signal', `a signal was skipped: ${(error as Error).message}`);
     return undefined;
@@ -88,8 +103,8 @@ async function runHandler(run: Run, handler: () => unknown): Promise<void> {
   run.runningHandlers--;
 }
 
-function setQuery(run: Run, name: string, handler: Callback): void {
-  checkName(name, 'the name of a query');
+function setQuery(run: Run, query: Named, handler: Callback): void {
+  const name = nameOf(query, 'the name of a query');
   create.checkFunction(handler, `ctx.query("${name}", () => state)`);
   if (run.checkCall('query')) run.queries.set(name, handler);
 }
@@ -99,10 +114,36 @@ async function shield<T>(run: Run, code: () => T | PromiseLike<T>): Promise<T> {
   run.checkCall('shield');
   const shield = { isOpen: true };
   try {
-    return await inScope({ ...currentScope(), run, kind: 'workflow', shield }, code);
+    return await inScope(
+      { ...currentScope(), run, kind: 'workflow', shield, race: undefined },
+      code,
+    );
   } finally {
     shield.isOpen = false;
   }
+}
+
+function checkedRace(run: Run, branches: readonly (() => unknown)[]): Promise<never> {
+  const example = "ctx.race([() => ctx.step(…), () => ctx.sleep('1h')])";
+  create.checkFunction(Array.isArray(branches) && branches[0], example);
+  for (const branch of branches) create.checkFunction(branch, example);
+  return (run.checkCall('race') ? race(run, branches) : new Promise(() => {})) as Promise<never>;
+}
+
+/** The code of a step or a query is never replayed. */
+function createLogger(run: Run): Logger {
+  const method =
+    (level: keyof Logger) =>
+    (...values: unknown[]): void => {
+      const isReplay = run.notes.isReplaying && currentScope()?.kind !== 'step';
+      if (!isReplay) run.observer.logger?.[level](...values);
+    };
+  return {
+    debug: method('debug'),
+    info: method('info'),
+    warn: method('warn'),
+    error: method('error'),
+  };
 }
 
 function patched(run: Run, name: string): boolean {

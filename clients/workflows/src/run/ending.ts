@@ -3,7 +3,7 @@
 import { CancelledError, isMistake } from '../errors.js';
 import { UNREADABLE, toFailure } from '../wire/failures.js';
 import { type Command, CommandType } from '../wire/messages.js';
-import { pack } from '../wire/payloads.js';
+import { failCommand } from './commands.js';
 import type { Run } from './run.js';
 import { countByName } from './signals.js';
 import { listed } from './warnings.js';
@@ -15,7 +15,7 @@ const CANCEL: Command = {
 
 export function complete(run: Run, workflowName: string, value: unknown): void {
   if (!run.checkTurn() || run.hasEnded) return;
-  const result = pack([value], `the result of workflow "${workflowName}"`, run.facts.bytesMax);
+  const result = run.pack([value], `the result of workflow "${workflowName}"`);
   run.outcome = {
     commandType: CommandType.completeWorkflowExecution,
     completeWorkflowExecution: { result },
@@ -29,16 +29,13 @@ export function fail(run: Run, thrown: unknown, from: 'function' | 'handler'): v
   const error = failure === UNREADABLE ? undefined : thrown;
   if (isMistake(error)) {
     run.fault ??= error as Error;
-  } else if (isCancellation(error)) {
+  } else if (isCancellation(error) && (run.rules.isCancelled || run.rules.edition === 1)) {
     // The function gets the cancellation too, and may still clean up.
     if (from === 'function') run.outcome ??= CANCEL;
   } else if (run.outcome) {
     run.warnings.add('unhandled-error', `a ${from} has failed at the end: ${failure.message}`);
-  } else {
-    run.outcome = {
-      commandType: CommandType.failWorkflowExecution,
-      failWorkflowExecution: { failure },
-    };
+  } else if (from === 'function' || !run.rules.passOn(thrown)) {
+    run.outcome = failCommand(failure);
   }
 }
 
@@ -60,19 +57,18 @@ export function endStranded(run: Run): void {
 
 export function warnAboutLeftovers(run: Run): void {
   const { warnings, calls } = run;
-  warnings.areRecorded = true;
-  if (run.outcome?.completeWorkflowExecution) run.cleanUp?.warnAboutCompletion();
+  run.rules.prepareClose();
   const continuation = run.outcome ? undefined : calls.continuation;
-  const unread = continuation ? [] : run.signals.unread;
+  const unread = continuation ? [] : run.rules.signals.unread;
   if (unread.length > 0) {
     warnings.add('unread-signals', `the run has ended with unread signals: ${countByName(unread)}`);
   }
-  const dropped = [...calls.open.values()].filter((it) => it.isWork && !it.promise.usage.hasLost);
+  const dropped = [...calls.open.values()].filter((it) => it.isWork && !run.rules.hasLost(it));
   if (dropped.length > 0) {
     warnings.add(
       'unfinished-calls',
       `the run has ended without waiting for ${listed(dropped.map((call) => call.label))}; ` +
-        'await each branch that must finish',
+        'await each branch that must finish, and stop the others with ctx.race',
     );
   }
   if ((continuation ?? run).runningHandlers > 0) {

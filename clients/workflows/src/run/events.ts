@@ -4,7 +4,7 @@ import type { HistoryEvent } from '../wire/messages.js';
 import { Activity } from './calls/activity.js';
 import { Child } from './calls/child.js';
 import { Step } from './calls/step.js';
-import { markerKey, readMarker } from './marker.js';
+import { readMarker } from './marker.js';
 import { isNote } from './notes.js';
 import { checkFlags } from './rules.js';
 import type { Run } from './run.js';
@@ -28,8 +28,8 @@ export class Events {
 
   /** A condition may be waiting for this. */
   #suggestContinuation(): void {
-    if (this.run.shouldContinueAsNew) return;
-    this.run.shouldContinueAsNew = true;
+    if (this.run.isHistoryLong) return;
+    this.run.isHistoryLong = true;
     this.run.isAwake = true;
   }
 
@@ -37,19 +37,17 @@ export class Events {
     const { run } = this;
     if (event.workflowExecutionSignaled) {
       const { signalName = '', input = [] } = event.workflowExecutionSignaled;
-      run.signals.arrive({ name: signalName, input });
+      run.rules.signals.arrive({ name: signalName, input });
       run.isAwake = true;
-    } else if (event.workflowExecutionCancelRequested && !run.cancellation.isRequested) {
-      run.cancellation.request([...run.calls.open.values()]);
+    } else if (event.workflowExecutionCancelRequested && !run.rules.isCancelled) {
+      run.rules.cancel([...run.calls.open.values()].filter((call) => !call.stop));
       run.isAwake = true;
     }
   }
 
   #applyToStep(event: HistoryEvent): void {
-    if (!event.markerRecorded || isNote(event)) return;
+    if (!event.markerRecorded || isNote(event) || this.run.commands.confirmStep()) return;
     const marker = readMarker(event.markerRecorded);
-    // This machine has recorded it.
-    if (this.run.commands.confirm(markerKey(marker))) return;
     const step = this.run.calls.open.get(marker.number);
     const isSame = step instanceof Step && step.name === marker.name;
     if (!isSame || !step.isDue || step.attempt !== marker.attempt) {

@@ -3,7 +3,6 @@
 
 import { toFailure } from '../wire/failures.js';
 import type { Payload, Query, QueryResult } from '../wire/messages.js';
-import { pack, unpack } from '../wire/payloads.js';
 import type { Call } from './calls/call.js';
 import type { Machine } from './machine.js';
 import type { Run } from './run.js';
@@ -19,7 +18,7 @@ export function answer({ queryType = '', queryArgs }: Query, { run }: Machine): 
   try {
     if (run.fault) throw run.fault;
     const value = ask(run, queryType, queryArgs);
-    const answer = pack([value], `the answer to query "${queryType}"`, run.facts.bytesMax);
+    const answer = run.pack([value], `the answer to query "${queryType}"`);
     return { resultType: ResultType.answered, answer };
   } catch (error) {
     return failedQuery(error);
@@ -32,24 +31,25 @@ export function failedQuery(error: unknown): QueryResult {
 
 function ask(run: Run, name: string, input?: Payload[]): unknown {
   if (name === METADATA) return metadata(run);
-  if (name === STACK_TRACE) return Array.from(run.calls.open.values(), describe).join('\n');
+  if (name === STACK_TRACE)
+    return Array.from(run.calls.open.values(), (call) => describe(run, call)).join('\n');
   const handler = run.queries.get(name);
   if (!handler) {
     throw new Error(`the workflow has no query "${name}"; it has ${quoted(run.queries.keys())}`);
   }
-  const args = unpack(input, `the input of query "${name}"`) as never;
+  const args = run.unpack(input, `the input of query "${name}"`) as never;
   const value = inScope({ run, kind: 'workflow' }, () => run.read(() => handler(...args)));
   if (!(value instanceof Promise)) return value;
   value.catch(() => {});
   throw new TypeError(`query "${name}" is async, but must return its answer at once`);
 }
 
-function describe({ number, label, promise }: Call): string {
-  return `call ${number}: ${label}${promise.usage.hasLost ? ', which has lost a race' : ''}`;
+function describe({ rules }: Run, call: Call): string {
+  return `call ${call.number}: ${call.label}${rules.hasLost(call) ? ', which has lost a race' : ''}`;
 }
 
-function metadata({ signals, queries }: Run): object {
-  const { awaited, unread } = signals;
+function metadata({ rules, queries }: Run): object {
+  const { awaited, unread } = rules.signals;
   return {
     definition: {
       signalDefinitions: awaited.map((name) => ({ name })),

@@ -6,26 +6,28 @@
 import { nextTick } from 'node:process';
 import { setImmediate } from 'node:timers/promises';
 import { NonRetryableError } from '../errors.js';
+import type { Tracer } from '../tracing.js';
 import { Fault } from '../wire/failures.js';
-import type { Command, HistoryEvent } from '../wire/messages.js';
+import type { Command, Payload } from '../wire/messages.js';
+import { pack, unpack } from '../wire/payloads.js';
+import type { Logger } from '../workflow.js';
 import type { Call, Caller } from './calls/call.js';
-import { Step } from './calls/step.js';
 import { Calls } from './calls/table.js';
 import { SignalWait } from './calls/waits.js';
-import { Cancellation, type CancellationRules } from './cancellation/cancellation.js';
-import { CleanUp } from './cancellation/clean-up.js';
-import { LegacyCancellation } from './cancellation/legacy.js';
-import type { Method } from './cancellation/stacks.js';
+import { Clock } from './clock.js';
 import { Commands } from './commands.js';
 import { Notes } from './notes.js';
-import { hasLegacyRules } from './rules.js';
+import { stopAtAbort, stopOf } from './race.js';
+import type { Method, Rules } from './rules.js';
 import { type RunFacts, type ScopedRun, currentScope } from './scope.js';
-import { Signals } from './signals.js';
+import type { Stop } from './stop.js';
 import { Timers } from './timers.js';
 import { Warnings } from './warnings.js';
 
 const FOREIGN_AWAIT =
   'the workflow awaits something other than a call of ctx; put I/O and timeouts into ctx.step';
+const FOREIGN_ABORT =
+  "a call's signal is aborted from outside the workflow's function; for a time limit, use ctx.race";
 const ENDLESS_LOOP =
   'the workflow is in an endless loop: its calls end at once, because their condition holds, or ' +
   'because the run is cancelled and the code swallows the CancelledError';
@@ -35,6 +37,8 @@ const TURNS_MAX = 60_000;
 const TURNS_AT_ONCE = 500;
 
 export interface Observer {
+  /** Where `ctx.log` writes. */
+  readonly logger?: Logger;
   onWarning(error: Error): void;
   /** The code has gone on after a foreign `await`. The worker may have no task of the run. */
   onLateFault(fault: Error): void;
@@ -46,27 +50,30 @@ export class Run implements Caller, ScopedRun {
   readonly timers = new Timers(this.commands);
   readonly notes = new Notes(this.commands);
   readonly warnings = new Warnings(this.notes, (text, cause) => this.report(text, cause));
-  readonly signals: Signals = new Signals(this);
+  readonly clock = new Clock();
+  /** Those that have calls. */
+  readonly stops = new Set<Stop>();
   readonly queries = new Map<string, (...args: never) => unknown>();
-  cancellation: CancellationRules = new Cancellation();
-  cleanUp?: CleanUp;
-  hasLegacyRules = false;
+  /** The machine chooses them by the history, before anything else happens. */
+  rules!: Rules;
+  /** Runs code in the trace of the run's starter. */
+  traced: Tracer = (code) => code();
+  raceDecided?: ScopedRun['raceDecided'];
   /** Why the code cannot go on. */
   fault?: Error;
   /** The command for what the function has returned or thrown. */
   outcome?: Command;
   runningHandlers = 0;
-  shouldContinueAsNew = false;
+  /** The server advises a continue-as-new. */
+  isHistoryLong = false;
   /** A turn is due, or the code is in one. */
   isAwake = false;
   /** The code is in a query or a condition. */
   #isReading = false;
-  /** The counts of calls before this turn, the function's last turn, and the last race. */
-  readonly #callsBefore = { turn: 0, end: 0, race: 0 };
 
   constructor(
     readonly facts: RunFacts,
-    private readonly observer: Observer,
+    readonly observer: Observer,
   ) {}
 
   get hasEnded(): boolean {
@@ -75,7 +82,7 @@ export class Run implements Caller, ScopedRun {
 
   get mayClose(): boolean {
     if (!this.hasEnded || this.fault) return false;
-    for (const call of this.calls.open.values()) if (this.mustFinish(call)) return false;
+    for (const call of this.calls.open.values()) if (this.rules.mustFinish(call)) return false;
     return true;
   }
 
@@ -84,27 +91,12 @@ export class Run implements Caller, ScopedRun {
     return !this.hasEnded && this.calls.open.size === 0;
   }
 
-  chooseRules(history: readonly HistoryEvent[]): void {
-    this.hasLegacyRules = hasLegacyRules(history);
-    if (this.hasLegacyRules) {
-      this.cancellation = new LegacyCancellation();
-      this.warnings.areRecorded = false;
-    } else if (history.some((event) => event.workflowExecutionCancelRequested)) {
-      this.cleanUp = new CleanUp(this.notes, this.warnings);
-      this.cancellation = new Cancellation(this.cleanUp);
-    }
+  pack(values: readonly unknown[], what: string): Payload[] {
+    return pack(values, what, this.facts.bytesMax, this.rules.keepsDates);
   }
 
-  /** Whether the run stays open for this call when its function has ended. */
-  mustFinish(call: Call): boolean {
-    const { isAwaited, hasLost } = call.promise.usage;
-    if (call.isCancelled || call.scope?.shield?.isOpen) return true;
-    const cleansUp = this.cleanUp?.has(call) === true && !hasLost;
-    if (!call.isWork) return cleansUp && isAwaited && call.number > this.#callsBefore.race;
-    if (cleansUp || !isAwaited || (call.scope?.isHandler && !hasLost)) return true;
-    // Work from the function's last turn has had no chance to begin.
-    const hasFailed = this.outcome !== undefined && !this.outcome.completeWorkflowExecution;
-    return call.number > this.#callsBefore.end && !hasFailed && (this.hasLegacyRules || !hasLost);
+  unpack(payloads: readonly Payload[] | undefined, what: string): unknown[] {
+    return unpack(payloads, what, this.rules.keepsDates);
   }
 
   /** Gives the code turns until there is nothing more to deliver. */
@@ -112,12 +104,13 @@ export class Run implements Caller, ScopedRun {
     for (let turns = 1; this.isAwake || (!this.fault && this.#deliverNext()); turns++) {
       // The code only waits for promises, so it has come to rest when the microtasks have run.
       await new Promise(nextTick);
-      this.#endTurn();
+      this.isAwake = false;
+      this.rules.endTurn();
       if (turns === TURNS_MAX) this.fault ??= new Fault('EndlessLoop', ENDLESS_LOOP);
       if (turns % TURNS_AT_ONCE === 0) await setImmediate();
     }
-    this.cleanUp?.record();
-    if (this.awaitsNoCall && !this.signals.hasHandlers && !this.cancellation.isRequested) {
+    this.rules.endTurns();
+    if (this.awaitsNoCall && !this.rules.signals.hasHandlers && !this.rules.isCancelled) {
       this.fault ??= new Fault('ForeignAwait', FOREIGN_AWAIT);
     }
   }
@@ -143,15 +136,23 @@ export class Run implements Caller, ScopedRun {
     if (currentScope()?.kind === 'step') {
       throw new NonRetryableError('ctx was called inside a step; move the call out of the step');
     }
-    if (!this.isAwake) this.#wentOnLate();
+    if (!this.isAwake) this.#wentOnLate(FOREIGN_AWAIT);
     return this.isAwake;
+  }
+
+  /** Like `checkTurn`, for the abort of a call's signal. A listener of that event must not throw. */
+  checkAbort(): boolean {
+    const isInTurn = this.isAwake && !this.#isReading && currentScope()?.kind !== 'step';
+    if (!isInTurn) this.#wentOnLate(FOREIGN_ABORT);
+    return isInTurn;
   }
 
   begin(call: Call, method: Method): void {
     this.calls.noteStack(call, method);
-    if (!this.cancellation.admit(call, method)) return;
-    if (call instanceof Step) this.fault ??= this.calls.claimName(call);
-    call.begin();
+    const stop = stopOf(this, call);
+    if (stop) return stop.refuse(call);
+    if (call.signal) stopAtAbort(this, call, call.signal);
+    this.rules.begin(call, method);
   }
 
   opened(call: Call): number {
@@ -159,20 +160,16 @@ export class Run implements Caller, ScopedRun {
   }
 
   cancelled(call: Call): void {
-    this.cancellation.cancelled(call);
+    (call.stop ?? this.rules).cancelled(call);
     this.isAwake = true;
   }
 
   settled(call: Call): void {
     if (!this.calls.remove(call)) return;
-    if (call instanceof SignalWait) this.signals.remove(call);
-    this.cancellation.settled(call);
+    if (call instanceof SignalWait) this.rules.signals.remove(call);
+    call.stop?.settled(call);
+    this.rules.settled(call);
     this.isAwake = true;
-  }
-
-  raceDecided(branches: readonly Promise<unknown>[]): void {
-    this.#callsBefore.race = this.calls.count;
-    this.signals.raceDecided(branches);
   }
 
   unhandled(promise: Promise<unknown>, error: unknown): void {
@@ -188,26 +185,18 @@ export class Run implements Caller, ScopedRun {
   }
 
   #deliverNext(): boolean {
-    if (this.cancellation.deliverNext() || this.signals.deliverNext()) return true;
+    for (const stop of this.stops) if (stop.rejectNext()) return true;
+    if (this.rules.deliverNext() || this.rules.signals.deliverNext()) return true;
     for (const condition of this.calls.conditions) {
       if (this.read(() => condition.check())) return true;
     }
     return false;
   }
 
-  #endTurn(): void {
-    const hasMadeCalls = this.calls.count > this.#callsBefore.turn;
-    this.isAwake = false;
-    this.#callsBefore.turn = this.calls.count;
-    if (!this.hasEnded) this.#callsBefore.end = this.calls.count;
-    this.cancellation.endTurn(hasMadeCalls);
-    this.signals.endTurn(hasMadeCalls || this.hasEnded);
-  }
-
-  #wentOnLate(): void {
-    if (this.warnings.isClosed) return this.report(`it has closed, but ${FOREIGN_AWAIT}`);
+  #wentOnLate(mistake: string): void {
+    if (this.warnings.isClosed) return this.report(`it has closed, but ${mistake}`);
     if (this.fault) return;
-    this.fault = new Fault('ForeignAwait', FOREIGN_AWAIT);
+    this.fault = new Fault('ForeignAwait', mistake);
     this.observer.onLateFault(this.fault);
   }
 }

@@ -18,8 +18,8 @@ export interface ScopedRun {
   handled(promise: Promise<unknown>): void;
   /** Passes a text about the run to the worker's `onError`. */
   report(text: string, cause?: unknown): void;
-  /** A race is decided. These members are not promises of `ctx`, and may hide calls of it. */
-  raceDecided(branches: readonly Promise<unknown>[]): void;
+  /** For edition 1: a race is decided. These members are no calls of `ctx`, but may hide some. */
+  raceDecided?: ((branches: readonly Promise<unknown>[]) => void) | undefined;
 }
 
 export interface ActivityInfo {
@@ -29,11 +29,17 @@ export interface ActivityInfo {
   readonly signal: AbortSignal;
 }
 
+export interface Race {
+  readonly outer?: Race;
+}
+
 export interface Scope {
   readonly run: ScopedRun;
   readonly kind: 'workflow' | 'step';
   /** The `ctx.shield` that the code is in. It is open until its function has ended. */
   readonly shield?: { isOpen: boolean };
+  /** The `ctx.race` that the code is in, unless a shield lies between. */
+  readonly race?: Race;
   /** Set in an activity. `claimId` names its permit. */
   readonly activity?: { readonly info: ActivityInfo; readonly claimId: string };
   readonly isHandler?: boolean;

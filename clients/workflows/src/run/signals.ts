@@ -1,10 +1,10 @@
 // The signals of a run, from their arrival until a wait or a handler takes them.
 
 import type { Payload } from '../wire/messages.js';
-import type { Call } from './calls/call.js';
-import type { Mailbox, SignalWait } from './calls/waits.js';
-import type { Notes } from './notes.js';
-import { type Warnings, listed } from './warnings.js';
+import { sizeOf } from '../wire/payloads.js';
+import type { SignalWait } from './calls/waits.js';
+import type { Run } from './run.js';
+import { listed } from './warnings.js';
 
 /** A worker sends this signal to get a task. The code never sees it. */
 export const WAKE_SIGNAL = '__steadfast_wake';
@@ -16,45 +16,29 @@ export interface Signal {
 
 export type Handler = (input: Payload[]) => void;
 
-/** How many turns, and how many races between branches, the run has had. */
-interface Age {
-  turns: number;
-  races: number;
-}
-
 /** The signals of one name, and their receivers. */
-interface Queue {
+export interface Queue {
   readonly unread: (Signal & { readonly order: number })[];
-  readonly waits: Map<SignalWait, Age>;
-  /** A wait that may have been abandoned has taken a signal, and the code has not reacted. */
-  doubted?: SignalWait;
+  /** The oldest first. */
+  readonly waits: Set<SignalWait>;
   handler?: Handler;
 }
 
-interface Receiver {
-  readonly hasLegacyRules: boolean;
-  readonly notes: Notes;
-  readonly warnings: Warnings;
-  /** Whether the function has ended, or has called `ctx.continueAsNew`. */
-  readonly hasEnded: boolean;
-  mustFinish(call: Call): boolean;
-}
-
-export class Signals implements Mailbox {
+/** Each edition says which receiver gets a signal. */
+export abstract class Signals {
+  /** Whether the code has had a wait or a handler. */
+  areUsed = false;
+  unreadBytes = 0;
   readonly #queues = new Map<string, Queue>();
   /** Those with unread signals. */
   readonly #filled = new Set<Queue>();
-  /** The waits that have taken a signal before the code has used their promises. */
-  readonly #early = new Map<SignalWait, Signal>();
+  readonly #waits = new Set<SignalWait>();
   #arrivals = 0;
-  readonly #age: Age = { turns: 0, races: 0 };
-  /** The wait that takes a signal in this turn, and whether that has ended a race's loser. */
-  #turn?: { readonly wait: SignalWait; readonly mayBeAbandoned: boolean; hasEndedLoser: boolean };
 
-  constructor(private readonly run: Receiver) {}
+  constructor(protected readonly run: Run) {}
 
-  get areUsed(): boolean {
-    return this.#queues.size > 0;
+  get waits(): SignalWait[] {
+    return [...this.#waits];
   }
 
   get hasHandlers(): boolean {
@@ -63,43 +47,42 @@ export class Signals implements Mailbox {
 
   /** The names for which there is a handler or a wait. */
   get awaited(): string[] {
-    const isAwaited = (queue: Queue): unknown => queue.handler ?? this.#firstWait(queue);
+    const isAwaited = (queue: Queue): unknown => queue.handler ?? this.firstWait(queue);
     return [...this.#queues].filter(([, queue]) => isAwaited(queue)).map(([name]) => name);
   }
 
   /** The signals that the code has not seen, the oldest first. */
   get unread(): Signal[] {
-    const unused = [...this.#early].filter(([wait]) => wait.promise.usage.chains === 0);
-    const queued = [...this.#filled].flatMap(({ unread }) => unread);
-    return [...unused.map(([, signal]) => signal), ...queued.sort((a, b) => a.order - b.order)];
-  }
-
-  hasUnread(name: string): boolean {
-    return this.#queue(name).unread.length > 0;
+    return [...this.#filled].flatMap(({ unread }) => unread).sort((a, b) => a.order - b.order);
   }
 
   arrive({ name, input }: Signal): void {
     if (name === WAKE_SIGNAL) return;
-    const queue = this.#queue(name);
+    const queue = this.queue(name);
     queue.unread.push({ name, input, order: this.#arrivals++ });
+    this.unreadBytes += name.length + sizeOf(input);
     this.#filled.add(queue);
   }
 
   add(wait: SignalWait): void {
-    const queue = this.#queue(wait.name);
-    queue.waits.set(wait, { ...this.#age });
-    if (queue.doubted) this.#warnOfLoss(queue.doubted);
-    queue.doubted = undefined;
-    if (this.run.hasLegacyRules) this.#deliver(queue, wait);
+    this.areUsed = true;
+    this.#waits.add(wait);
+    for (const name of wait.names) this.queue(name).waits.add(wait);
   }
 
   remove(wait: SignalWait): void {
-    this.#queue(wait.name).waits.delete(wait);
+    this.#waits.delete(wait);
+    for (const name of wait.names) this.queue(name).waits.delete(wait);
+  }
+
+  timeOut(wait: SignalWait): void {
+    wait.take();
   }
 
   /** Replaces the handler of this name. Returns a function that removes the new one. */
   setHandler(name: string, handler: Handler): () => void {
-    const queue = this.#queue(name);
+    const queue = this.queue(name);
+    this.areUsed = true;
     queue.handler = handler;
     return () => {
       if (queue.handler === handler) queue.handler = undefined;
@@ -114,39 +97,36 @@ export class Signals implements Mailbox {
     if (this.#filled.size === 0) return false;
     const age = ({ unread }: Queue): number => unread[0]?.order ?? 0;
     for (const queue of [...this.#filled].sort((a, b) => age(a) - age(b))) {
-      const receiver = this.#receiver(queue);
+      const receiver =
+        this.firstWait(queue) ?? (this.run.hasEnded ? undefined : this.otherReceiver(queue));
       if (!receiver) continue;
-      this.#deliver(queue, receiver);
+      this.deliver(queue, receiver);
       return true;
     }
     return false;
   }
 
-  /** Any wait that is open now may be inside a branch that has lost. */
-  raceDecided(branches: readonly Promise<unknown>[]): void {
-    this.#age.races++;
-    const decidedIn = this.#turn;
-    const onEnd = (): void => {
-      if (this.#turn && this.#turn !== decidedIn) this.#turn.hasEndedLoser = true;
-    };
-    for (const branch of branches) branch.then(onEnd, onEnd);
+  /** The wait that takes the next signal. */
+  protected abstract firstWait(queue: Queue): SignalWait | undefined;
+
+  protected otherReceiver({ handler }: Queue): SignalWait | Handler | undefined {
+    return handler;
   }
 
-  endTurn(hasCodeReacted: boolean): void {
-    const turn = this.#turn;
-    this.#turn = undefined;
-    this.#age.turns++;
-    if (!turn || hasCodeReacted) return;
-    if (turn.hasEndedLoser) this.#warnOfLoss(turn.wait);
-    else if (turn.mayBeAbandoned) this.#queue(turn.wait.name).doubted = turn.wait;
+  protected deliver(queue: Queue, receiver: SignalWait | Handler): void {
+    const signal = queue.unread.shift();
+    if (!signal) return;
+    this.unreadBytes -= signal.name.length + sizeOf(signal.input);
+    if (queue.unread.length === 0) this.#filled.delete(queue);
+    if (typeof receiver === 'function') return receiver(signal.input);
+    if (receiver.isLikeTimeout(signal)) this.#warnOfEmpty(receiver);
+    receiver.take(signal);
   }
 
-  #warnOfLoss({ label, number }: SignalWait): void {
-    this.run.warnings.add(
-      'lost-signal',
-      `${label} has gone to a branch that seems to have lost a race (call ${number}), ` +
-        'so the workflow may have missed it; receive it with ctx.on',
-    );
+  protected queue(name: string): Queue {
+    const queue = this.#queues.get(name) ?? { unread: [], waits: new Set() };
+    this.#queues.set(name, queue);
+    return queue;
   }
 
   #warnOfEmpty({ label }: SignalWait): void {
@@ -156,76 +136,6 @@ export class Signals implements Mailbox {
         'ctx.signal; send a value, such as true',
     );
   }
-
-  #receiver(queue: Queue): SignalWait | Handler | undefined {
-    const wait = this.#firstWait(queue);
-    if (wait || this.run.hasEnded) return wait;
-    return queue.handler ?? this.#loserWithEffects(queue);
-  }
-
-  /** The oldest wait, unless it may have been abandoned before a later one began. */
-  #firstWait({ waits }: Queue): SignalWait | undefined {
-    let first: { wait: SignalWait; age: Age } | undefined;
-    for (const [wait, age] of waits) {
-      if (this.run.hasLegacyRules) return wait;
-      if (wait.isCancelled || wait.promise.usage.hasLost) continue;
-      if (this.run.hasEnded && !this.run.mustFinish(wait)) continue;
-      if (!first || mayBeAbandoned(first.wait, first.age, age)) first = { wait, age };
-    }
-    return first?.wait;
-  }
-
-  /** A loser such as `ctx.signal('stop').then(() => (isStopped = true))` still needs its signal. */
-  #loserWithEffects({ waits }: Queue): SignalWait | undefined {
-    const hasCallbacks = (wait: SignalWait): unknown => wait.promise.usage.callbacks?.length;
-    const loser = [...waits.keys()].findLast((wait) => !wait.isCancelled && hasCallbacks(wait));
-    if (!loser) return undefined;
-    // A new build may change the text of a callback, so a replay goes by the history.
-    const isPure = loser.promise.usage.callbacks?.every(onlyMapsValue) === true;
-    const isKept = this.run.notes.decide('kept-signal', loser.number, loser.name, isPure);
-    return isKept ? undefined : loser;
-  }
-
-  #deliver(queue: Queue, receiver: SignalWait | Handler): void {
-    const signal = queue.unread.shift();
-    if (!signal) return;
-    if (typeof receiver === 'function') receiver(signal.input);
-    else this.#deliverToWait(signal, receiver);
-    if (queue.unread.length > 0) return;
-    this.#filled.delete(queue);
-    for (const wait of queue.waits.keys()) if (wait.isOverdue && !wait.isCancelled) wait.timeOut();
-  }
-
-  #deliverToWait(signal: Signal, wait: SignalWait): void {
-    const age = this.#queue(wait.name).waits.get(wait) ?? this.#age;
-    if (wait.promise.usage.chains === 0) this.#early.set(wait, signal);
-    this.#turn = {
-      wait,
-      mayBeAbandoned: mayBeAbandoned(wait, age, this.#age),
-      hasEndedLoser: false,
-    };
-    if (wait.timeout && signal.input.length === 0) this.#warnOfEmpty(wait);
-    wait.take(signal.input);
-  }
-
-  #queue(name: string): Queue {
-    const queue = this.#queues.get(name) ?? { unread: [], waits: new Map() };
-    this.#queues.set(name, queue);
-    return queue;
-  }
-}
-
-/** Whether a wait from `then` may have lost a race by `now`, also one that is made by hand. */
-function mayBeAbandoned(wait: SignalWait, then: Age, now: Age): boolean {
-  const { hasLost, isAwaitedByEngine, chains } = wait.promise.usage;
-  const hasOnlyCallbacks = chains > 0 && !isAwaitedByEngine;
-  return hasLost || then.races < now.races || (hasOnlyCallbacks && then.turns < now.turns);
-}
-
-/** Whether it is an arrow function without a call or an assignment, as `(item) => ({ item })`. */
-function onlyMapsValue(callback: (value: unknown) => unknown): boolean {
-  const body = /^(?:\([^()]*\)|[\w$]+)\s*=>(.*)/s.exec(String(callback))?.[1];
-  return body !== undefined && !/[\w$)\].]\s*\(|[^=!<>]=(?!=)|\+\+|--|\bdelete\b/.test(body);
 }
 
 /** Such as `"approve" (2), "stop" (1)`. */

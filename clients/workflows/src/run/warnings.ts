@@ -8,6 +8,7 @@ export type WarningKind =
   | 'unread-signals'
   | 'lost-signal'
   | 'empty-signal'
+  | 'competing-waits'
   | 'unfinished-calls'
   | 'unfinished-handlers'
   | 'unhandled-error'

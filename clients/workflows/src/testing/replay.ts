@@ -1,11 +1,12 @@
 // Checks code against a history, as a worker does before it goes on with a run.
 
 import { Machine } from '../run/machine.js';
+import { recordedEdition } from '../run/rules.js';
 import { Fault } from '../wire/failures.js';
 import type { HistoryEvent } from '../wire/messages.js';
-import { guardProcess } from '../worker/rejections.js';
+import { listenForRejections } from '../worker/rejections.js';
 import { byName } from '../worker/worker.js';
-import type { Workflow } from '../workflow.js';
+import type { AnyWorkflow } from '../workflow.js';
 import { readHistory, withNulls } from './history.js';
 
 /** The ways in which a run's own code ends it. */
@@ -37,11 +38,11 @@ interface Start {
  */
 export async function replay(
   history: string | Uint8Array | object,
-  workflows: Workflow | readonly Workflow[],
+  workflows: AnyWorkflow | readonly AnyWorkflow[],
 ): Promise<void> {
   const named = byName([workflows].flat());
   const events = readHistory(history);
-  guardProcess();
+  if (recordedEdition(events) !== 1) listenForRejections();
   const fault = await findFault(events, named);
   if (!fault) return;
   const otherReading = withNulls(events);
@@ -50,7 +51,7 @@ export async function replay(
 
 async function findFault(
   events: HistoryEvent[],
-  workflows: ReadonlyMap<string, Workflow>,
+  workflows: ReadonlyMap<string, AnyWorkflow>,
 ): Promise<Error | undefined> {
   const start = events[0]?.workflowExecutionStarted as Start;
   const facts = {

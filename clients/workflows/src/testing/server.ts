@@ -3,10 +3,11 @@
 import {
   type Client,
   type ClientOptions,
-  type StartOptions,
+  type SignalWithStartOptions,
   type Starter,
   connect,
 } from '../client/client.js';
+import type { StartOptions } from '../client/start.js';
 import { checkName, checkOptions, toMilliseconds } from '../options.js';
 import { type Worker, type WorkerOptions, serve } from '../worker/worker.js';
 import type { Duration } from '../workflow.js';
@@ -126,13 +127,16 @@ class Server implements TestServer {
 
   /** A test may call `run` and then `skip` without an await. The run must exist before the jump. */
   #trackStarts<T extends Starter>(starter: T): T {
-    const start = (workflow: string, options?: StartOptions) => {
-      const started = starter.start(workflow, options);
+    const track = <Result>(started: Promise<Result>): Promise<Result> => {
       this.#starts.add(started);
       return started.finally(() => this.#starts.delete(started));
     };
+    const start = (workflow: string, options?: StartOptions) =>
+      track(starter.start(workflow, options));
+    const signalWithStart = (workflow: string, options: SignalWithStartOptions) =>
+      track(starter.signalWithStart(workflow, options));
     const run = async (workflow: string, options?: StartOptions) =>
       (await start(workflow, options)).result();
-    return { ...starter, start, run };
+    return { ...starter, start, run, signalWithStart };
   }
 }

@@ -183,6 +183,10 @@ export class Connection {
   }
 }
 
+export function hasCode(error: unknown, code: string): error is ServerError {
+  return error instanceof ServerError && error.code === code;
+}
+
 function toAuthorization(apiKey?: string): string | undefined {
   const key = apiKey?.trim();
   if (!key) return undefined;

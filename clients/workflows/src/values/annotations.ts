@@ -7,6 +7,8 @@ export type Path = (string | number)[];
 export type Annotation =
   /** The JSON has a text: the digits, "NaN" or the like, or base64. */
   | [path: Path, kind: 'bigint' | 'number' | 'bytes' | 'ArrayBuffer']
+  /** Those of edition 2. The JSON has a text, or null. */
+  | [path: Path, kind: 'Date' | 'undefined']
   /** The JSON has the entries, the elements or the fields. */
   | [path: Path, kind: 'Map' | 'Set' | 'Error']
   | [path: Path, kind: 'typed array', type: string]

@@ -29,27 +29,30 @@ export function nameOfError(error: Partial<Error>): string {
 }
 
 /** Whether JSON is sure to lose nothing. Most values are plain, so this check copies nothing. */
-export function isPlain(value: unknown): boolean {
+export function isPlain(value: unknown, keepsDates: boolean): boolean {
   try {
-    return isPlainAt(value, 0);
+    return isPlainAt(value, 0, keepsDates);
   } catch {
     return false;
   }
 }
 
-function isPlainAt(value: unknown, depth: number): boolean {
+function isPlainAt(value: unknown, depth: number, keepsDates: boolean): boolean {
   if (typeof value === 'string' || typeof value === 'boolean') return true;
   if (value === null || value === undefined) return true;
   if (typeof value !== 'object') return Number.isFinite(value);
   if (depth > PLAIN_DEPTH_MAX) return false;
-  if ((value as Fields).toJSON) return types.isDate(value) && !Number.isNaN(value.getTime());
+  if ((value as Fields).toJSON)
+    return !keepsDates && types.isDate(value) && !Number.isNaN(value.getTime());
   if (Array.isArray(value)) {
-    for (const element of value) if (!isPlainAt(element, depth + 1)) return false;
+    if (keepsDates && value.includes(undefined)) return false;
+    for (const element of value) if (!isPlainAt(element, depth + 1, keepsDates)) return false;
     return true;
   }
   const isLiteral = value.constructor === Object && !(Symbol.toStringTag in value);
   if (!isLiteral && (tagOf(value) !== 'Object' || isResource(value))) return false;
-  for (const key in value) if (!isPlainAt((value as Fields)[key], depth + 1)) return false;
+  for (const key in value)
+    if (!isPlainAt((value as Fields)[key], depth + 1, keepsDates)) return false;
   return true;
 }
 
@@ -70,7 +73,7 @@ export function lossOfObject(value: Fields): Loss | undefined {
   const isLive = isResource(value);
   if (tag === 'Object' && !isLive) return undefined;
   const keys = isLive || tag === 'Response' ? RESPONSE_FIELDS : Object.keys(value);
-  const kept = keys.filter((key) => value[key] !== undefined && isPlain(value[key]));
+  const kept = keys.filter((key) => value[key] !== undefined && isPlain(value[key], false));
   return {
     kind: 'lost object',
     reason: `of the class ${tag === 'Object' ? value.constructor.name : tag}`,

@@ -80,6 +80,10 @@ function revive(json: unknown, [, kind, detail]: Annotation): unknown {
   const typedArray = kind === 'typed array' && TYPED_ARRAYS.get(detail);
   if (typedArray) return typedArray.from([...(json as never[])]);
   switch (kind) {
+    case 'Date':
+      return new Date(String(json));
+    case 'undefined':
+      return undefined;
     case 'bigint':
       return BigInt(String(json));
     case 'number':

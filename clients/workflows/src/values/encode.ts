@@ -16,16 +16,20 @@ import { labelOf, lossOf } from './placeholders.js';
 export interface Encoded {
   json: string;
   annotations: Annotation[];
+  /** Those that only edition 2 reads. */
+  additions?: Annotation[];
   /** Names the first part that could not be stored. A placeholder that is passed on is none. */
   firstLoss?: string;
 }
 
-export function encode(value: unknown): Encoded {
+/** With `keepsDates`, it also notes Dates, and `undefined` in lists. */
+export function encode(value: unknown, keepsDates: boolean): Encoded {
   try {
-    if (isPlain(value)) return { json: JSON.stringify(value), annotations: [] };
+    if (isPlain(value, keepsDates)) return { json: JSON.stringify(value), annotations: [] };
     const encoder = new Encoder();
     const json = JSON.stringify(encoder.field({ '': value }, '', []) ?? null);
-    return { json, annotations: encoder.annotations, firstLoss: encoder.firstLoss };
+    const { annotations, additions, firstLoss } = encoder;
+    return { json, annotations, additions: keepsDates ? additions : undefined, firstLoss };
   } catch (error) {
     return encodeLoss(lossOfThrown(error));
   }
@@ -43,17 +47,19 @@ export function encodeLoss(loss: Loss): Encoded {
 /** Each method returns what the JSON has at the path. */
 class Encoder {
   readonly annotations: Annotation[] = [];
+  readonly additions: Annotation[] = [];
   firstLoss?: string;
   /** The objects that enclose the present one, and those with circles. Others may be repeated. */
   readonly #paths = new Map<unknown, Path>();
   #references = 0;
 
   field(holder: object, key: string | number, path: Path): unknown {
-    const annotationCount = this.annotations.length;
+    const [annotationCount, additionCount] = [this.annotations.length, this.additions.length];
     try {
       return this.#original((holder as Fields)[key], String(key), path);
     } catch (error) {
       this.annotations.length = annotationCount;
+      this.additions.length = additionCount;
       const loss = lossOfThrown(error);
       const isPassedOn = types.isNativeError(error) && lossOf(error);
       return isPassedOn ? this.#lost(loss, path) : this.#lose(loss, path);
@@ -77,6 +83,10 @@ class Encoder {
     }
     const toJson = (value as Fields | undefined)?.toJSON;
     const converted: unknown = typeof toJson === 'function' ? toJson.call(value, key) : value;
+    if (types.isDate(value) && converted === value.toISOString())
+      this.additions.push([path, 'Date']);
+    if (value === undefined && typeof path.at(-1) === 'number')
+      this.additions.push([path, 'undefined']);
     if (typeof converted !== 'object' || converted === null) return this.#scalar(converted, path);
 
     const referencesBefore = this.#references;

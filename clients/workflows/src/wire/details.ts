@@ -28,13 +28,15 @@ export function toDetails(error: object): Payload[] | undefined {
     room -= size;
     setField(data, key, (error as Fields)[key]);
   }
-  return room < BYTES_MAX ? pack([data], WHAT) : undefined;
+  return room < BYTES_MAX ? pack([data], WHAT, Infinity, false) : undefined;
 }
 
 /** Infinity if there is nothing that can be stored. */
 function sizeOfField(error: Fields, key: string): number {
   try {
-    return error[key] === undefined ? Infinity : sizeOf(pack([{ [key]: error[key] }], WHAT));
+    return error[key] === undefined
+      ? Infinity
+      : sizeOf(pack([{ [key]: error[key] }], WHAT, Infinity, false));
   } catch {
     return Infinity;
   }

@@ -10,6 +10,7 @@ import {
   double,
   int,
   map,
+  mapWithUsual,
   message,
   packedInts,
   repeated,
@@ -29,7 +30,9 @@ export const taskQueue = message({ name: [1, string], kind: [2, int], normalName
 export type TaskQueue = Of<typeof taskQueue>;
 export const execution = message({ workflowId: [1, string], runId: [2, string] });
 
-const payload = message({ metadata: [1, map(bytes)], data: [2, bytes] });
+/** The metadata of most payloads. */
+export const JSON_PLAIN = Object.freeze({ encoding: Buffer.from('json/plain') });
+const payload = message({ metadata: [1, mapWithUsual(bytes, JSON_PLAIN)], data: [2, bytes] });
 export type Payload = Of<typeof payload>;
 const payloadList = message({ payloads: [1, repeated(payload)] });
 export const payloads: Type<Payload[]> = converted(
@@ -96,19 +99,21 @@ const retryPolicy = message({
   maximumInterval: [3, milliseconds],
   maximumAttempts: [4, int],
 });
+/** A header or a memo. */
+export const payloadMap = message({ fields: [1, map(payload)] });
+export type Header = Of<typeof payloadMap>;
 const scheduleActivity = message({
   activityId: [1, string],
   activityType: [2, named],
   taskQueue: [4, named],
+  header: [5, payloadMap],
   input: [6, payloads],
   startToCloseTimeout: [9, milliseconds],
   heartbeatTimeout: [10, milliseconds],
   retryPolicy: [11, retryPolicy],
   priority: [14, message({ fairnessKey: [2, string] })],
 });
-/** A header or a memo. */
-const payloadMap = message({ fields: [1, map(payload)] });
-const searchAttributes = message({ indexedFields: [1, map(payload)] });
+export const searchAttributes = message({ indexedFields: [1, map(payload)] });
 const startChild = message({
   workflowId: [2, string],
   workflowType: [3, named],
@@ -117,6 +122,7 @@ const startChild = message({
   workflowTaskTimeout: [8, milliseconds],
   parentClosePolicy: [9, int],
   control: [10, string],
+  header: [14, payloadMap],
 });
 const cancelChild = message({
   workflowId: [2, string],
@@ -165,6 +171,7 @@ const event = message({
       input: [6, payloads],
       workflowTaskTimeout: [9, milliseconds],
       continuedExecutionRunId: [10, string],
+      originalExecutionRunId: [14, string],
       memo: [22, payloadMap],
       searchAttributes: [23, searchAttributes],
       header: [25, payloadMap],
@@ -253,6 +260,7 @@ export const activityTask = message({
   taskToken: [1, bytes],
   workflowExecution: [4, execution],
   activityType: [5, named],
+  header: [7, payloadMap],
   input: [8, payloads],
   attempt: [13, int],
   heartbeatTimeout: [16, milliseconds],

@@ -40,6 +40,15 @@ class Reader {
     return this.at - count;
   }
 
+  /** Moves past these bytes, if they come next. */
+  skipIf(expected: Wire): boolean {
+    for (let index = 0; index < expected.length; index++) {
+      if (this.buffer[this.at + index] !== expected.charCodeAt(index)) return false;
+    }
+    this.at += expected.length;
+    return true;
+  }
+
   skip(wireType: number): void {
     if (wireType === VARINT) this.varint();
     else if (wireType === SIZED) this.pass(this.varint());
@@ -173,5 +182,23 @@ export function converted<Sent, T>(
   return {
     write: (field, value) => type().write(field, toSent(value)),
     read: (reader) => fromSent(type().read(reader)),
+  };
+}
+
+/** A map that is mostly `usual`, which has one entry. That is encoded once, and recognised by its bytes. */
+export function mapWithUsual<T>(
+  type: Type<T>,
+  usual: Record<string, T>,
+): Type<Record<string, T | undefined>> {
+  const any = map(type);
+  // The tag of the field 1 has one byte.
+  const entry = Buffer.from(any.write(1, usual), 'latin1').toString('latin1', 1);
+  return {
+    write: (field, values) =>
+      values === usual ? tag(field, SIZED) + entry : any.write(field, values),
+    read(reader, values) {
+      if (!values && reader.skipIf(entry)) return usual;
+      return any.read(reader, values === usual ? { ...usual } : values);
+    },
   };
 }

@@ -9,10 +9,12 @@ import {
   history,
   milliseconds,
   named,
+  payloadMap,
   payloads,
   query,
   queryResult,
   sdkMetadata,
+  searchAttributes,
   taskQueue,
   workflowTask,
 } from './messages.js';
@@ -41,6 +43,56 @@ const streamWrite = {
   contentType: [3, string],
 } as const;
 const sender = { identity: [3, string], namespace: [4, string] } as const;
+
+const start = {
+  namespace: [1, string],
+  workflowId: [2, string],
+  workflowType: [3, named],
+  taskQueue: [4, named],
+  input: [5, payloads],
+  workflowExecutionTimeout: [6, milliseconds],
+  workflowTaskTimeout: [8, milliseconds],
+  identity: [9, string],
+  requestId: [10, string],
+  workflowIdReusePolicy: [11, int],
+  workflowStartDelay: [20, milliseconds],
+} as const;
+const scheduleId = { namespace: [1, string], scheduleId: [2, string] } as const;
+const schedule = message({
+  spec: [
+    1,
+    message({
+      interval: [2, repeated(message({ interval: [1, milliseconds] }))],
+      cronString: [8, repeated(string)],
+      timezoneName: [10, string],
+    }),
+  ],
+  action: [
+    2,
+    message({
+      startWorkflow: [
+        1,
+        message({
+          workflowId: [1, string],
+          workflowType: [2, named],
+          taskQueue: [3, named],
+          input: [4, payloads],
+          workflowExecutionTimeout: [5, milliseconds],
+          workflowTaskTimeout: [7, milliseconds],
+          searchAttributes: [12, searchAttributes],
+        }),
+      ],
+    }),
+  ],
+  policies: [3, message({ overlapPolicy: [1, int] })],
+  state: [4, message({ notes: [1, string], paused: [2, bool] })],
+});
+const scheduleWrite = {
+  ...scheduleId,
+  schedule: [3, schedule],
+  identity: [5, string],
+  requestId: [6, string],
+} as const;
 
 /** gRPC's status of a refusal. Its detail is a PermissionDeniedFailure, if the code says so. */
 export const denial = message({
@@ -73,18 +125,50 @@ export const rpcs = {
   ),
   StartWorkflowExecution: rpc(
     message({
-      namespace: [1, string],
-      workflowId: [2, string],
-      workflowType: [3, named],
-      taskQueue: [4, named],
-      input: [5, payloads],
-      workflowTaskTimeout: [8, milliseconds],
-      identity: [9, string],
-      requestId: [10, string],
-      workflowIdReusePolicy: [11, int],
+      ...start,
+      searchAttributes: [15, searchAttributes],
+      header: [16, payloadMap],
       requestEagerExecution: [17, bool],
     }),
     message({ runId: [1, string], eagerWorkflowTask: [2, workflowTask] }),
+  ),
+  SignalWithStartWorkflowExecution: rpc(
+    message({
+      ...start,
+      signalName: [12, string],
+      signalInput: [13, payloads],
+      searchAttributes: [18, searchAttributes],
+      header: [19, payloadMap],
+    }),
+    message({ runId: [1, string], started: [2, bool] }),
+  ),
+  TerminateWorkflowExecution: rpc(
+    message({
+      namespace: [1, string],
+      workflowExecution: [2, execution],
+      reason: [3, string],
+      identity: [5, string],
+      firstExecutionRunId: [6, string],
+    }),
+    empty,
+  ),
+  CreateSchedule: rpc(message(scheduleWrite), empty),
+  UpdateSchedule: rpc(message({ ...scheduleWrite, conflictToken: [4, bytes] }), empty),
+  DescribeSchedule: rpc(
+    message(scheduleId),
+    message({ schedule: [1, schedule], conflictToken: [5, bytes] }),
+  ),
+  DeleteSchedule: rpc(message({ ...scheduleId, identity: [3, string] }), empty),
+  PollBufferedEvents: rpc(
+    message({
+      namespace: [1, string],
+      workflowId: [2, string],
+      runId: [3, string],
+      startedEventId: [4, int],
+      waits: [5, bool],
+    }),
+    message({ hasEvents: [1, bool] }),
+    STEADFAST_SERVICE,
   ),
   SignalWorkflowExecution: rpc(
     message({
@@ -103,6 +187,7 @@ export const rpcs = {
       workflowExecution: [2, execution],
       identity: [3, string],
       requestId: [4, string],
+      firstExecutionRunId: [5, string],
     }),
     empty,
   ),
@@ -114,6 +199,7 @@ export const rpcs = {
         2,
         message({
           execution: [1, execution],
+          type: [2, named],
           status: [5, int],
           historySizeBytes: [15, int],
           firstRunId: [21, string],

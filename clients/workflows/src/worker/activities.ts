@@ -4,12 +4,13 @@ import { randomUUID } from 'node:crypto';
 import { ClosedError } from '../errors.js';
 import { type ActivityInfo, currentScope, inScope } from '../run/scope.js';
 import { quoted } from '../run/warnings.js';
+import { tracerOf } from '../tracing.js';
 import type { ActivityTask, Failure } from '../wire/messages.js';
 import { unpack } from '../wire/payloads.js';
 import { Heartbeats } from './heartbeats.js';
 import type { Host } from './host.js';
 import { isLostTask } from './lease.js';
-import { type Outcome, outcomeOf, reportMinifiedClass } from './outcome.js';
+import { type Outcome, failedWith, outcomeOf, reportMinifiedClass } from './outcome.js';
 import type { Permits } from './permits.js';
 import { reportingScope } from './rejections.js';
 import { pauseAfter } from './retries.js';
@@ -39,7 +40,7 @@ export async function runActivity(
 }
 
 async function runAttempt(
-  { connection, server: { bytesMax }, taskQueue }: Host,
+  { connection, server: { bytesMax }, taskQueue, givenUp }: Host,
   activities: Activities,
   task: ActivityTask,
   claimId: string,
@@ -58,9 +59,11 @@ async function runAttempt(
   };
   const { workflowId = '', runId = '' } = task.workflowExecution ?? {};
   const scope = reportingScope(connection, { workflowId, runId, taskQueue, bytesMax }, label);
-  const outcome = await inScope({ ...scope, activity: { info, claimId } }, () =>
-    outcomeOf(() => invoke(activities, task), label, bytesMax),
+  const code = (): unknown => tracerOf(task.header)(() => invoke(activities, task));
+  const work = inScope({ ...scope, activity: { info, claimId } }, () =>
+    outcomeOf(code, label, bytesMax, true),
   );
+  const outcome = await unlessGivenUp(work, givenUp, heartbeats);
   heartbeats.stop();
   reportMinifiedClass(connection, outcome);
   const { result } = outcome;
@@ -68,6 +71,23 @@ async function runAttempt(
   const request = { taskToken: task.taskToken, result, failure: withRetryDelay(outcome, task) };
   const options = { retryFor: Infinity, awaitsNewKey: true };
   await connection.call(`RespondActivityTask${end}`, request, options).catch(report);
+}
+
+/** An attempt that outlasts the grace of a stop fails at once, so that its retry need not wait for a timeout. */
+function unlessGivenUp(
+  work: Promise<Outcome>,
+  givenUp: AbortSignal,
+  heartbeats: Heartbeats,
+): Promise<Outcome> {
+  return new Promise((resolve) => {
+    const giveUp = (): void => {
+      const error = Object.assign(new Error('the worker has stopped'), { retryAfter: '1ms' });
+      resolve(failedWith(error));
+      heartbeats.abort(error);
+    };
+    givenUp.addEventListener('abort', giveUp);
+    void work.then(resolve).then(() => givenUp.removeEventListener('abort', giveUp));
+  });
 }
 
 function invoke(activities: Activities, { activityType, input }: ActivityTask): unknown {

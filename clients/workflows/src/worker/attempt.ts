@@ -121,7 +121,12 @@ class Invocation {
 
   async #work(step: Step): Promise<Outcome> {
     const bytesMax = this.facts.bytesMax - markerOverhead(step.name);
-    const outcome = await outcomeOf(() => step.body(this.#info()), step.label, bytesMax);
+    const outcome = await outcomeOf(
+      () => step.body(this.#info(step)),
+      step.label,
+      bytesMax,
+      step.keepsDates,
+    );
     this.#hasEnded = true;
     try {
       if (this.#streams) await this.#streams.flush();
@@ -159,8 +164,8 @@ class Invocation {
   }
 
   /** Most steps use none of these, which take longer to make than the rest of an attempt. */
-  #info(): StepInfo {
-    const { attempt, runId, stepName } = this.producer;
+  #info(step: Step): StepInfo {
+    const { attempt } = this.producer;
     const controller = (): AbortController => (this.#controller ??= new AbortController());
     return {
       attempt,
@@ -168,7 +173,7 @@ class Invocation {
         return controller().signal;
       },
       get idempotencyKey() {
-        return createHash('sha256').update(`${runId} ${stepName}`).digest('hex').slice(0, 32);
+        return createHash('sha256').update(step.key).digest('hex').slice(0, 32);
       },
       stream: (name) => {
         checkName(name, 'the name of a stream');

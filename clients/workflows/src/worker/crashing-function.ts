@@ -6,7 +6,7 @@
 
 import { createHash } from 'node:crypto';
 import { Fault } from '../wire/failures.js';
-import type { Workflow } from '../workflow.js';
+import type { AnyWorkflow } from '../workflow.js';
 import { crashPause } from './crashing-steps.js';
 import { type Tail, isCrash } from './tail.js';
 
@@ -19,7 +19,7 @@ export interface Verdict {
 }
 
 /** `attempt` is that of the present task. */
-export function judge(tail: Tail, attempt: number, workflow: Workflow, max: number): Verdict {
+export function judge(tail: Tail, attempt: number, workflow: AnyWorkflow, max: number): Verdict {
   const [, triedCode, earlier] = ANNOUNCEMENT.exec(tail.committer) ?? [];
   const crashes = triedCode ? Number(earlier) + 1 : crashesInARow(tail, attempt);
   // The first timeout is more likely the work of a step, or of somebody who has ended the worker.

@@ -5,7 +5,9 @@ import { ServerError } from '../errors.js';
 import { DELAY_MAX } from '../options.js';
 import { HANDS_BACK } from '../run/rules.js';
 import type { Command, HistoryEvent } from '../wire/messages.js';
+import { BufferedEvents } from './buffered-events.js';
 import { CACHES } from './hand-back.js';
+import { HeldQueries } from './held-queries.js';
 import type { Host, LoadedRun } from './host.js';
 import { type Lease, isRefusal } from './lease.js';
 import { newMachine } from './load.js';
@@ -42,7 +44,9 @@ export class Driver {
   canBeWoken = true;
   readonly #sleeper = new Sleeper();
   readonly wake = this.#sleeper.wake;
+  readonly queries = new HeldQueries();
   readonly #steps: Steps;
+  readonly #buffered: BufferedEvents;
   readonly #runId: string;
   readonly #renewal: Renewal;
   #strandedSince = Infinity;
@@ -53,10 +57,14 @@ export class Driver {
   constructor(
     private readonly host: Host,
     private readonly lease: Lease,
-    private readonly run: LoadedRun,
+    readonly run: LoadedRun,
   ) {
     this.#steps = new Steps(host, run, this.wake);
     this.#renewal = new Renewal(lease, run);
+    this.#buffered = new BufferedEvents(host, lease, () => {
+      this.#renewal.dueAt = 0;
+      this.wake();
+    });
     this.#runId = lease.execution.runId;
   }
 
@@ -74,6 +82,7 @@ export class Driver {
       throw error;
     } finally {
       this.canBeWoken = false;
+      this.queries.close();
       this.#releaseSteps(mayGoOn);
     }
   }
@@ -117,7 +126,7 @@ export class Driver {
 
   async #advance(): Promise<End> {
     for (;;) {
-      if (this.#shouldRecord()) await this.#steps.recordOutcomes();
+      if (this.#shouldRecord()) await this.#recordOutcomes();
       const { machine, budget } = this.run;
       machine.fault ??= this.host.lateFaults.of(this.#runId);
       if (this.#isHistoryFull()) {
@@ -140,6 +149,19 @@ export class Driver {
       if (move !== 'renew') return this.#letGo(commands, move);
       if (!(await this.#renew(commands))) return undefined;
     }
+  }
+
+  /** A signal that was acknowledged before a step ended reaches the code before that step's outcome. */
+  #recordOutcomes(): Promise<void> {
+    return this.#steps.needsCheck ? this.#recordAfterSignals() : this.#steps.recordOutcomes();
+  }
+
+  async #recordAfterSignals(): Promise<void> {
+    const markAsChecked = this.#steps.beginCheck();
+    // The commit that fetches the events is a check, too.
+    if (await this.#buffered.mayExist()) this.#renewal.dueAt = 0;
+    else markAsChecked();
+    await this.#steps.recordOutcomes();
   }
 
   /** Outcomes linger only while nothing else calls for a commit. */
@@ -231,9 +253,11 @@ export class Driver {
   async #renew(commands: Command[]): Promise<boolean> {
     // Code with a fault has not seen all events, and a replay must not conclude that it has.
     const decidesNothing = this.run.machine.fault && commands.length + this.#steps.running === 0;
+    const markAsChecked = this.#steps.beginCheck();
     const isHeld = await this.lease.renew(commands, decidesNothing ? HANDS_BACK : undefined);
     this.#steps.committed();
     if (isHeld) await this.#takeNewEvents();
+    markAsChecked();
     return isHeld;
   }
 
@@ -267,7 +291,12 @@ export class Driver {
     if (!machine.commands.isEmpty) return;
     steps.settle();
     const leaveAt = steps.running === 0 ? this.#lacksPermitSince + PERMIT_WAIT.long : Infinity;
-    await this.#sleeper.sleepUntil(Math.min(this.#renewal.dueAt, steps.nextDue, leaveAt));
+    if (Date.now() >= this.#buffered.watchAt) void this.#buffered.watch();
+    this.queries.beginWait();
+    await this.#sleeper.sleepUntil(
+      Math.min(this.#renewal.dueAt, steps.nextDue, leaveAt, this.#buffered.watchAt),
+    );
+    this.queries.endWait();
     // Attempts that end in the same iteration of the event loop share a commit.
     if (steps.running > 1) await setImmediate();
     if (steps.recordAt > 0) await steps.recordRunning();
@@ -281,7 +310,8 @@ export class Driver {
     const { waiting } = steps;
     if (waiting.some((step) => step.isCancelled)) return steps.dropCancelled(waiting);
     if (waiting.length === 0 || !this.#acquirePermit()) return;
-    const admitted = waiting.slice(0, Math.max(budget.stepsMax(machine) - steps.running, 0));
+    const stepsMax = Math.min(budget.stepsMax(machine), machine.maxParallelSteps);
+    const admitted = waiting.slice(0, Math.max(stepsMax - steps.running, 0));
     return steps.hasSuspects ? steps.beginWithSuspects(admitted) : steps.begin(admitted);
   }
 

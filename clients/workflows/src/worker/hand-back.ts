@@ -46,6 +46,11 @@ export function formerHolder(
   return mayHold ? { ...own, name } : undefined;
 }
 
+/** A crash of the server leaves no event of the task, and a planned stop fails it. */
+export function mayFollowRestart({ ends }: Tail): boolean {
+  return ends.every((end) => end.workflowTaskFailed?.cause === Cause.forceCloseCommand);
+}
+
 /** A task also times out if the answer that had it was lost. Its worker sends a wake signal. */
 function hasOutlivedTimeout({ events, ends }: Tail, starter?: string): boolean {
   if (ends.length !== 1 || !isCrash(ends[0])) return false;

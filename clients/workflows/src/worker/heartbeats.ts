@@ -47,14 +47,14 @@ export class Heartbeats {
       const answer = await this.connection.call('RecordActivityTaskHeartbeat', request, options);
       if (!answer.cancelRequested || !this.#controller) return;
       this.isCancelled = true;
-      this.#abort(new CancelledError());
+      this.abort(new CancelledError());
     } catch (error) {
       if (!isLostTask(error) && !(error instanceof ClosedError)) this.report(error as Error);
-      else this.#abort(new Error('the run no longer waits for this attempt'));
+      else this.abort(new Error('the run no longer waits for this attempt'));
     }
   }
 
-  #abort(reason: Error): void {
+  abort(reason: Error): void {
     if (!this.#hasStopped) this.#controller?.abort(reason);
   }
 }

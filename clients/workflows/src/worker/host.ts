@@ -3,8 +3,9 @@
 import type { Machine } from '../run/machine.js';
 import type { Connection } from '../transport/connection.js';
 import type { TaskQueue } from '../wire/messages.js';
-import type { Workflow } from '../workflow.js';
+import type { AnyWorkflow, Logger } from '../workflow.js';
 import type { Attempts } from './attempts.js';
+import type { Driver } from './driver.js';
 import type { HistoryBudget } from './history-budget.js';
 import type { LateFaults } from './late-faults.js';
 import type { Permits } from './permits.js';
@@ -28,10 +29,11 @@ export interface LostTask {
 export interface Host {
   readonly connection: Connection;
   readonly server: ServerFacts;
-  readonly workflows: ReadonlyMap<string, Workflow>;
+  readonly workflows: ReadonlyMap<string, AnyWorkflow>;
   readonly taskQueue: string;
   readonly stickyQueue: TaskQueue;
   readonly maxCrashes: number;
+  readonly logger: Logger;
   readonly attempts: Attempts;
   readonly permits: Permits;
   readonly isolation: IsolationLock;
@@ -41,6 +43,10 @@ export interface Host {
   readonly lostTasks: LruCache<LostTask>;
   /** Is aborted when the worker begins to stop. */
   readonly stopping: AbortSignal;
+  /** Is aborted when the grace of a stop is over. */
+  readonly givenUp: AbortSignal;
+  /** The driver that has a task of the run now. */
+  driverOf(runId: string): Driver | undefined;
   /** Makes a stop wait for the work, which must not reject. */
   track(work: Promise<unknown>): void;
 }

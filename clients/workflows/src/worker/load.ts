@@ -44,6 +44,7 @@ export function newMachine(host: Host, execution: Execution): Machine {
   const { workflowId, runId } = execution;
   const facts = { workflowId, runId, taskQueue: host.taskQueue, bytesMax: host.server.bytesMax };
   return new Machine(facts, host.workflows, {
+    logger: host.logger,
     onWarning: (warning) => host.connection.report(warning),
     onLateFault: (fault) => host.lateFaults.add(execution, fault),
   });

@@ -20,6 +20,7 @@ export async function outcomeOf(
   body: () => unknown,
   label: string,
   bytesMax: number,
+  keepsDates: boolean,
 ): Promise<Outcome> {
   let value: unknown;
   try {
@@ -28,7 +29,7 @@ export async function outcomeOf(
     return failedWith(error);
   }
   try {
-    return { result: packResult(value, `the result of ${label}`, bytesMax) };
+    return { result: packResult(value, `the result of ${label}`, bytesMax, keepsDates) };
   } catch (error) {
     const applicationFailureInfo = { type: 'PayloadError', nonRetryable: true };
     const { message } = error as Error;

@@ -8,6 +8,8 @@ export class ServerFacts {
   historyBytesMax = Infinity;
   /** If an event has come before a close, the server still records the markers of that commit. */
   keepsMarkers = false;
+  /** It has the call PollBufferedEvents. */
+  showsBufferedEvents = false;
 
   constructor(private readonly connection: Connection) {}
 
@@ -18,6 +20,7 @@ export class ServerFacts {
     this.historyEventsMax = Number(data['steadfast.historyCountLimit']) || Infinity;
     this.historyBytesMax = Number(data['steadfast.historySizeLimit']) || Infinity;
     this.keepsMarkers = data['steadfast.keepsMarkersOfRefusedClose'] === 'true';
+    this.showsBufferedEvents = data['steadfast.pollsBufferedEvents'] === 'true';
   }
 
   /** Keeps the known facts if the server does not answer. The polls report that. */

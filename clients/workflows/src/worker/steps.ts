@@ -25,6 +25,8 @@ interface Running {
   step: Step;
   readonly attempt: Attempt;
   isShown: boolean;
+  /** The code has seen the signals that came before the end of the attempt. */
+  isChecked?: boolean;
 }
 
 export class Steps {
@@ -147,9 +149,22 @@ export class Steps {
     }
   }
 
+  /** Whether the next outcome must wait for a look for new signals. */
+  get needsCheck(): boolean {
+    const { usesSignals, fault } = this.run.machine;
+    return usesSignals && !fault && !this.#ended.values().next().value?.isChecked;
+  }
+
+  /** Call it before a look for new events. Returns what to call when the code has got them. */
+  beginCheck(): () => void {
+    const ended = [...this.#ended];
+    return () => ended.forEach((running) => (running.isChecked = true));
+  }
+
   /** Records as many outcomes as fit into the next commit. */
   async recordOutcomes(): Promise<void> {
     for (const running of this.#ended) {
+      if (this.needsCheck) return;
       const { step, attempt } = running;
       const marker = attempt.marker(step);
       if (!(await this.run.machine.record(step, marker))) return;

@@ -13,7 +13,7 @@ import type {
   WorkflowTask,
 } from '../wire/messages.js';
 import { Driver, type End } from './driver.js';
-import { formerHolder } from './hand-back.js';
+import { formerHolder, mayFollowRestart } from './hand-back.js';
 import type { Host, LoadedRun } from './host.js';
 import { Lease, isLostTask, reportFault } from './lease.js';
 import { cachedRun, newMachine, replay } from './load.js';
@@ -62,6 +62,9 @@ export class Task {
 
   async #query(query: Query): Promise<undefined> {
     const lease = this.#lease;
+    const driver = this.host.driverOf(this.runId);
+    const held = await driver?.queries.answer(() => this.#answer(query, driver.run));
+    if (held) return void (await lease.respond(held));
     const cached = cachedRun(this.host, lease);
     await lease.respond(cached ? this.#answer(query, cached) : await this.#replayAndAnswer(query));
   }
@@ -119,8 +122,8 @@ export class Task {
   }
 
   async #handBack(stickyQueue: TaskQueue, run: LoadedRun, tail: Tail): Promise<undefined> {
-    // A task that has left no event was lost in a restart of the server.
-    if (tail.ends.length === 0) {
+    // The server passes over a sticky queue whose worker has not connected again yet.
+    if (mayFollowRestart(tail)) {
       await this.host.connection.pause(Math.min(RECONNECT_TIME, run.taskTimeout / 2));
     }
     await this.#lease.release([], { stickyQueue, forcesTask: true, suffix: HANDS_BACK });

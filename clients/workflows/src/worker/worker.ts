@@ -11,22 +11,24 @@ import {
   taskQueueOf,
 } from '../client/client.js';
 import type { Ending } from '../client/handle.js';
-import { checkCount, checkOptions, toMilliseconds } from '../options.js';
+import { guardProcess } from '../edition-1/guard.js';
+import { checkCount, checkOptions, checkRunOptions, toMilliseconds } from '../options.js';
 import { forgetWorker, replaceEarlierWorkers } from '../reloads.js';
 import { currentScope } from '../run/scope.js';
 import { Connection } from '../transport/connection.js';
 import { type WaitListener, waitListeners } from '../waiting.js';
 import type { ActivityTask, TaskQueue, WorkflowTask } from '../wire/messages.js';
-import type { Duration, Workflow } from '../workflow.js';
+import type { AnyWorkflow, Duration, Edition, Logger } from '../workflow.js';
 import { type Activity, runActivity } from './activities.js';
 import { Attempts } from './attempts.js';
+import type { Driver } from './driver.js';
 import { identityWithQueue, newStickyQueue } from './hand-back.js';
 import type { Host, LoadedRun, LostTask } from './host.js';
 import { LateFaults } from './late-faults.js';
 import { Permits } from './permits.js';
 import { Polls } from './polls.js';
 import { LruCache } from './lru-cache.js';
-import { guardProcess } from './rejections.js';
+import { listenForRejections } from './rejections.js';
 import { ServerFacts } from './server-facts.js';
 import { Task } from './task.js';
 import { IsolationLock } from './isolation.js';
@@ -42,10 +44,19 @@ const REFRESH_EVERY = 60_000;
 const DEFAULT_GRACE = 30_000;
 /** How long the last commits may take after the grace. */
 const WIND_DOWN = 2000;
-const WORKER_OPTIONS = ['workflows', 'activities', 'concurrency', 'maxCrashes', ...CLIENT_OPTIONS];
+const WORKER_OPTIONS = [
+  'workflows',
+  'activities',
+  'concurrency',
+  'maxCrashes',
+  'edition',
+  'maxParallelSteps',
+  'logger',
+  ...CLIENT_OPTIONS,
+];
 
 export interface WorkerOptions extends ClientOptions {
-  workflows?: readonly Workflow[] | undefined;
+  workflows?: readonly AnyWorkflow[] | undefined;
   /** Functions that `ctx.activity`, or a workflow in another SDK, can call by name. */
   activities?: Readonly<Record<string, Activity>> | undefined;
   /**
@@ -55,6 +66,12 @@ export interface WorkerOptions extends ClientOptions {
   concurrency?: number | undefined;
   /** An attempt of a step fails when this many workers have died during it. The default is 3. */
   maxCrashes?: number | undefined;
+  /** For the workflows that name none. Only the option of `workflow` tells the compiler. */
+  edition?: Edition | undefined;
+  /** How many steps of one run execute at a time, unless its workflow says so. */
+  maxParallelSteps?: number | undefined;
+  /** Where `ctx.log` writes. The default is the console. */
+  logger?: Logger | undefined;
 }
 
 export interface Worker extends Starter {
@@ -88,10 +105,11 @@ export async function serve(options: WorkerOptions): Promise<Worker> {
 class WorkerHost implements Host {
   readonly connection: Connection;
   readonly server: ServerFacts;
-  readonly workflows: ReadonlyMap<string, Workflow>;
+  readonly workflows: ReadonlyMap<string, AnyWorkflow>;
   readonly taskQueue: string;
   readonly stickyQueue: TaskQueue;
   readonly maxCrashes: number;
+  readonly logger: Logger;
   readonly attempts: Attempts;
   readonly permits: Permits;
   readonly lateFaults: LateFaults;
@@ -100,6 +118,9 @@ class WorkerHost implements Host {
   readonly lostTasks = new LruCache<LostTask>(LOST_TASKS_MAX);
   readonly #stop = new AbortController();
   readonly stopping = this.#stop.signal;
+  readonly #giveUp = new AbortController();
+  readonly givenUp = this.#giveUp.signal;
+  readonly #editions: (Edition | undefined)[];
   readonly #activities: ReadonlyMap<string, Activity>;
   readonly #activityPermits: Permits;
   readonly #concurrency: number;
@@ -113,7 +134,13 @@ class WorkerHost implements Host {
   #endOfPolls?: Promise<void>;
 
   constructor(options: WorkerOptions) {
-    this.workflows = byName(options.workflows ?? []);
+    checkRunOptions(options);
+    this.workflows = withDefaults(byName(options.workflows ?? []), options);
+    this.#editions =
+      this.workflows.size > 0
+        ? Array.from(this.workflows.values(), (it) => it.edition)
+        : [options.edition];
+    this.logger = checkedLogger(options.logger ?? console);
     this.#activities = functionsOf(options.activities ?? {});
     if (this.workflows.size + this.#activities.size === 0) {
       throw new TypeError('serve needs workflows or activities');
@@ -131,13 +158,14 @@ class WorkerHost implements Host {
     this.server = new ServerFacts(this.connection);
     this.attempts = new Attempts(this.connection);
     this.lateFaults = new LateFaults(this.connection, (runId) => this.#interrupt(runId));
-    setMaxListeners(0, this.stopping);
+    setMaxListeners(0, this.stopping, this.givenUp);
   }
 
   async start(): Promise<void> {
     await this.server.load();
     this.#refresher = setInterval(() => void this.server.refresh(), REFRESH_EVERY).unref();
-    guardProcess();
+    if (this.#editions.every((edition) => edition === 2)) listenForRejections();
+    else guardProcess();
     waitListeners.add(this.#lendPermit);
     if (this.workflows.size > 0) this.#pollForRuns();
     if (this.#activities.size > 0) this.#pollForActivities();
@@ -188,9 +216,8 @@ class WorkerHost implements Host {
     if (!this.attempts.isEmpty && Date.now() < deadline) await this.#drainAttempts(deadline);
     await waitUntil(deadline, this.#drain());
     for (const { driver } of this.#tasks) driver?.giveUp();
-    if (this.#tasks.size > 0 || !this.attempts.isEmpty) {
-      await waitUntil(Date.now() + WIND_DOWN, this.#drain());
-    }
+    this.#giveUp.abort();
+    if (this.#work.size > 0) await waitUntil(Date.now() + WIND_DOWN, this.#drain());
     waitListeners.delete(this.#lendPermit);
   }
 
@@ -247,6 +274,10 @@ class WorkerHost implements Host {
     void work.then(() => this.#work.delete(work));
   }
 
+  driverOf(runId: string): Driver | undefined {
+    return [...this.#tasks].findLast((it) => it.runId === runId && it.driver?.canBeWoken)?.driver;
+  }
+
   #interrupt(runId: string): boolean {
     const tasks = [...this.#tasks].filter((it) => it.runId === runId && it.driver?.canBeWoken);
     for (const { driver } of tasks) driver?.wake();
@@ -260,14 +291,31 @@ class WorkerHost implements Host {
   };
 }
 
-export function byName(workflows: readonly Workflow[]): Map<string, Workflow> {
+export function byName(workflows: readonly AnyWorkflow[]): Map<string, AnyWorkflow> {
   if (!Array.isArray(workflows) || workflows.some((it) => typeof it?.run !== 'function')) {
     throw new TypeError('workflows must be an array of what workflow(name, function) returns');
   }
-  const named = new Map<string, Workflow>(workflows.map((it) => [it.name, it]));
+  const named = new Map<string, AnyWorkflow>(workflows.map((it) => [it.name, it]));
   const twin = workflows.find((it) => named.get(it.name) !== it);
   if (twin) throw new TypeError(`two workflows have the name "${twin.name}"`);
   return named;
+}
+
+function withDefaults(
+  workflows: Map<string, AnyWorkflow>,
+  options: WorkerOptions,
+): Map<string, AnyWorkflow> {
+  for (const [name, workflow] of workflows) {
+    const { edition = options.edition, maxParallelSteps = options.maxParallelSteps } = workflow;
+    workflows.set(name, { ...workflow, edition, maxParallelSteps } as AnyWorkflow);
+  }
+  return workflows;
+}
+
+function checkedLogger(logger: Logger): Logger {
+  const levels = ['debug', 'info', 'warn', 'error'] as const;
+  if (levels.every((level) => typeof logger[level] === 'function')) return logger;
+  throw new TypeError(`logger must have the methods ${levels.join(', ')}`);
 }
 
 /** The activities may be a module, which also exports other things. */

@@ -13,8 +13,8 @@ function anonymous(key, value) {
   return key === 'identity' ? '1@worker' : value;
 }
 
-async function record(server, { code, args, play }, file) {
-  const stage = new Stage(server);
+async function record(server, { code, args, play, edition }, file) {
+  const stage = Object.assign(new Stage(server), { edition });
   const handle = await stage.start(
     (ctx, ...input) => code(stage, ctx, ...input),
     { args },

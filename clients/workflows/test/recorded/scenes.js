@@ -213,4 +213,40 @@ export const scenes = {
       });
     },
   },
+
+  'edition-2-stops': {
+    edition: 2,
+    args: [new Date(0)],
+    async code(stage, ctx, date) {
+      const controller = new AbortController();
+      const began = ctx.now();
+      ctx.on('skip', () => controller.abort());
+      const skipped = (info) => Promise.all([untilAborted(info), stage.signal('skip')]);
+      return [
+        date.getTime(),
+        await errorOf(stage.step(ctx, 'same', skipped, { signal: controller.signal })),
+        await ctx.race([
+          () => stage.step(ctx, 'same', untilAborted),
+          () => ctx.signal('never'),
+          () => ctx.sleep(new Date(ctx.now() + 50)),
+        ]),
+        (await stage.step(ctx, 'same', () => [date, undefined])).map((it) => typeof it),
+        await Promise.all([ctx.select(['a', 'b']), ctx.step('send', () => stage.signal('b', 1))]),
+        ctx.now() - began,
+      ];
+    },
+  },
+
+  'edition-2-handler': {
+    edition: 2,
+    async code(stage, ctx) {
+      ctx.on('pay', () => stage.step(ctx, 'pay', activities.refuse));
+      const hold = (info) => Promise.all([untilAborted(info), stage.signal('pay')]);
+      return [
+        await errorOf(stage.step(ctx, 'hold', hold)),
+        await errorOf(stage.step(ctx, 'undo')),
+        await ctx.shield(() => stage.step(ctx, 'release')),
+      ];
+    },
+  },
 };

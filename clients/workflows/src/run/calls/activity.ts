@@ -38,14 +38,14 @@ export class Activity extends Call {
       commandType: CommandType.requestCancelActivityTask,
       requestCancelActivityTask: { scheduledEventId: this.scheduledEventId },
     });
-    if (this.run.hasLegacyRules) super.cancel();
+    if (!this.run.rules.awaitsCancelledActivities) super.cancel();
   }
 
   end({ result, failure }: { result?: Payload[]; failure?: Failure }): void {
     // The server would refuse to cancel it now.
     this.run.commands.withdraw(this.cancelKey);
     this.run.commands.ended(this.key);
-    if (this.isCancelled && this.run.hasLegacyRules) return;
+    if (this.isCancelled && !this.run.rules.awaitsCancelledActivities) return;
     if (!failure) this.resolveStored(result);
     else if (this.isCancelled) super.cancel();
     else this.reject(new ActivityError(this.name, toError(failure)));

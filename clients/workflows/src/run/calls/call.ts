@@ -3,34 +3,52 @@
 
 import type { Payload } from '../../wire/messages.js';
 import { unpack } from '../../wire/payloads.js';
+import type { Clock } from '../clock.js';
 import type { Commands } from '../commands.js';
+import type { Rules } from '../rules.js';
 import { currentScope } from '../scope.js';
+import type { Stop } from '../stop.js';
 import type { Timers } from '../timers.js';
-import { Watched } from '../watched.js';
 
 /** The server limits ids to 1,000 bytes. */
 const PURPOSE_MAX = 220;
+
+export type Executor = (
+  resolve: (value: unknown) => void,
+  reject: (error: unknown) => void,
+) => void;
+
+export interface CallPromise extends Promise<unknown> {
+  /** Keeps a rejection from counting as unhandled, since the code may await the call later. */
+  markAsHandled(): void;
+}
 
 /** What a call needs of its run. */
 export interface Caller {
   readonly commands: Commands;
   readonly timers: Timers;
-  readonly hasLegacyRules: boolean;
+  readonly clock: Clock;
+  readonly rules: Rules;
   /** Returns the call's number. */
   opened(call: Call): number;
-  /** The call has stopped because of the cancellation. The run chooses when to reject it. */
+  /** The call has stopped early. The run chooses when to reject it. */
   cancelled(call: Call): void;
   settled(call: Call): void;
 }
 
 export abstract class Call {
   readonly number: number;
-  readonly promise: Watched;
+  readonly promise: CallPromise;
   readonly scope = currentScope();
   /** Whether it has effects outside the run. Otherwise it only waits. */
   abstract readonly isWork: boolean;
   isCancelled = false;
   isRejected = false;
+  /** The option by which the code can stop it. */
+  signal?: AbortSignal;
+  /** What has stopped it, unless that is the cancellation of edition 1. */
+  stop?: Stop;
+  onSettled?: () => void;
   protected cancelTimer?: () => void;
   #resolve!: (value: unknown) => void;
   #reject!: (error: unknown) => void;
@@ -40,7 +58,7 @@ export abstract class Call {
     protected readonly run: Caller,
     readonly label: string,
   ) {
-    this.promise = new Watched((resolve, reject) => {
+    this.promise = run.rules.newPromise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
     });
@@ -68,9 +86,14 @@ export abstract class Call {
   }
 
   /** Resolves the call with the first of these values. */
-  protected resolveStored(payloads?: Payload[]): void {
+  protected resolveStored(payloads?: Payload[], wrap?: (value: unknown) => unknown): void {
     try {
-      this.resolve(unpack(payloads?.slice(0, 1), `the value of ${this.label}`)[0]);
+      const [value] = unpack(
+        payloads?.slice(0, 1),
+        `the value of ${this.label}`,
+        this.run.rules.keepsDates,
+      );
+      this.resolve(wrap ? wrap(value) : value);
     } catch (error) {
       this.reject(error);
     }
@@ -87,6 +110,7 @@ export abstract class Call {
 
   #settle(): void {
     this.cancelTimer?.();
+    this.onSettled?.();
     this.run.settled(this);
   }
 }

@@ -2,7 +2,7 @@
 
 import { AlreadyStartedError, ChildError } from '../../errors.js';
 import { toError } from '../../wire/failures.js';
-import { CommandType, type HistoryEvent, type Payload } from '../../wire/messages.js';
+import { CommandType, type Header, type HistoryEvent, type Payload } from '../../wire/messages.js';
 import type { ScopedRun } from '../scope.js';
 import { Call, type Caller } from './call.js';
 
@@ -12,6 +12,7 @@ export const ALREADY_EXISTS = 1;
 export interface ChildStart {
   readonly id?: string;
   readonly input: Payload[];
+  readonly header?: Header;
   readonly taskQueue: string;
   readonly taskTimeout?: number;
   /** The call ends when the child has started, and the child outlives its parent. */
@@ -39,7 +40,7 @@ export class Child extends Call {
   }
 
   begin(): void {
-    const { input, taskQueue, taskTimeout, isDetached } = this.start;
+    const { input, header, taskQueue, taskTimeout, isDetached } = this.start;
     this.run.commands.add(this.key, {
       commandType: CommandType.startChildWorkflowExecution,
       startChildWorkflowExecution: {
@@ -47,6 +48,7 @@ export class Child extends Call {
         workflowType: { name: this.name },
         taskQueue: { name: taskQueue },
         input,
+        header,
         workflowTaskTimeout: taskTimeout,
         parentClosePolicy: isDetached ? ParentClosePolicy.abandon : ParentClosePolicy.requestCancel,
         control: String(this.number),

@@ -18,3 +18,8 @@ export class Continuation extends Call {
 
   begin(): void {}
 }
+
+/** The next run would not know of a cancellation, so nothing protects a continue-as-new. */
+export function isShielded(call: Call): boolean {
+  return call.scope?.shield !== undefined && !(call instanceof Continuation);
+}

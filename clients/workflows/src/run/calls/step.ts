@@ -14,10 +14,14 @@ export class Step extends Call {
   /** Runs the step's code, which sees the AsyncLocalStorage of the call. */
   readonly body: (info: StepInfo) => unknown;
   attempt = 1;
+  /** How many earlier steps of the run have its name. */
+  repeat = 0;
   /** The attempt may begin, or has begun. Otherwise the step waits for its retry. */
   isDue = false;
   /** The streams that its attempts are known to have written. */
   streams?: Set<string>;
+  /** When the attempt became due, by the clock of the run. */
+  #dueAt = 0;
 
   constructor(
     run: Caller & ScopedRun,
@@ -32,7 +36,17 @@ export class Step extends Call {
       resource.runInAsyncScope(() => inScope({ run, kind: 'step' }, () => code(info)));
   }
 
+  /** What its `idempotencyKey` is made of. */
+  get key(): string {
+    return this.run.rules.keyOf(this);
+  }
+
+  get keepsDates(): boolean {
+    return this.run.rules.keepsDates;
+  }
+
   begin(): void {
+    this.#dueAt = this.run.clock.now;
     this.isDue = true;
   }
 
@@ -43,10 +57,22 @@ export class Step extends Call {
     this.isDue = true;
   }
 
-  apply({ state, result, failure, retryIn, retryTimer, streams }: Marker): void {
+  apply(marker: Marker): void {
+    const {
+      state,
+      result,
+      failure,
+      retryIn,
+      retryTimer,
+      streams,
+      startedAt = 0,
+      endedAt = 0,
+    } = marker;
     if (streams) this.streams = new Set([...(this.streams ?? []), ...streams]);
     if (state === 'running') return;
     this.isDue = false;
+    // The worker's clock may differ from the server's, so only the duration counts.
+    this.run.clock.advanceTo(this.#dueAt + endedAt - startedAt);
     if (state === 'completed') this.resolveStored(result);
     else if (state === 'cancelled') super.cancel();
     else if (retryIn !== undefined) this.#retryAfter(retryIn, retryTimer);
@@ -55,9 +81,9 @@ export class Step extends Call {
 
   #retryAfter(pause: number, sharedTimer?: string): void {
     const ownTimer = this.timerId(`retry-${this.attempt}-${this.name}`);
-    const timerId = this.run.hasLegacyRules ? ownTimer : (sharedTimer ?? ownTimer);
+    const timerId = this.run.rules.sharesRetryTimers ? (sharedTimer ?? ownTimer) : ownTimer;
     this.startTimer(timerId, pause, () => this.begin());
-    if (!this.run.hasLegacyRules) this.run.timers.share(timerId, pause);
+    if (this.run.rules.sharesRetryTimers) this.run.timers.share(timerId, pause);
     this.attempt++;
   }
 }

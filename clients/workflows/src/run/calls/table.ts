@@ -13,7 +13,6 @@ export class Calls {
   readonly conditions = new Set<Condition>();
   #continuation?: Continuation;
   readonly #labels: string[] = [];
-  readonly #stepNames = new Set<string>();
   #stacks?: Map<number, Error>;
 
   get count(): number {
@@ -39,15 +38,6 @@ export class Calls {
     if (call instanceof Step) this.steps.delete(call);
     else if (call instanceof Condition) this.conditions.delete(call);
     return this.open.delete(call.number);
-  }
-
-  /** Returns a fault if another step has the name. */
-  claimName({ name }: Step): Fault | undefined {
-    const isTaken = this.#stepNames.has(name);
-    this.#stepNames.add(name);
-    if (!isTaken) return undefined;
-    const advice = 'in a loop, add the index or a key to the name';
-    return new Fault('DuplicateStep', `two steps have the name "${name}"; ${advice}`);
   }
 
   /** From now on, a mismatch has the stack of its call. That is too costly for ordinary tasks. */

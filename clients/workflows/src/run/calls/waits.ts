@@ -1,6 +1,6 @@
-// The calls that only wait: `ctx.sleep`, `ctx.until` and `ctx.signal`.
+// The calls that only wait: `ctx.sleep`, `ctx.until`, `ctx.signal` and `ctx.select`.
 
-import type { Payload } from '../../wire/messages.js';
+import type { Signal } from '../signals.js';
 import { Call, type Caller } from './call.js';
 
 export class Sleep extends Call {
@@ -49,39 +49,35 @@ export class Condition extends Call {
   }
 }
 
-/** What a wait needs of the signals of its run. */
-export interface Mailbox {
-  add(wait: SignalWait): void;
-  hasUnread(name: string): boolean;
-}
-
 export class SignalWait extends Call {
   readonly isWork = false;
-  /** It has timed out as a race's loser, but a signal that had come in time was still unread. */
-  isOverdue = false;
 
+  /** For `ctx.select`, `keys` has what the result calls each signal. */
   constructor(
     run: Caller,
-    readonly name: string,
-    private readonly mailbox: Mailbox,
-    readonly timeout?: number,
+    readonly names: readonly string[],
+    private readonly timeout?: number,
+    private readonly keys?: readonly string[],
   ) {
-    super(run, `signal "${name}"`);
-    this.promise.usage.collectCallbacks();
+    super(run, `signal ${names.map((name) => `"${name}"`).join(' or ')}`);
   }
 
   begin(): void {
-    const timerId = this.timerId(`signal-${this.name}`);
-    if (this.timeout) this.startTimer(timerId, this.timeout, () => this.timeOut());
-    this.mailbox.add(this);
+    const { signals } = this.run.rules;
+    const timerId = this.timerId(`signal-${this.names.join(' or ')}`);
+    if (this.timeout) this.startTimer(timerId, this.timeout, () => signals.timeOut(this));
+    signals.add(this);
   }
 
-  take(input: Payload[]): void {
-    this.resolveStored(input);
+  /** Whether the code could not tell this signal from the timeout. */
+  isLikeTimeout({ input }: Signal): boolean {
+    return Boolean(this.timeout) && !this.keys && input.length === 0;
   }
 
-  timeOut(): void {
-    this.isOverdue = this.mailbox.hasUnread(this.name);
-    if (!this.isOverdue) this.resolve();
+  /** Without a signal, it has timed out. */
+  take(signal?: Signal): void {
+    if (!signal) return this.resolve();
+    const name = this.keys?.[this.names.indexOf(signal.name)];
+    this.resolveStored(signal.input, name === undefined ? undefined : (value) => ({ name, value }));
   }
 }

@@ -1,5 +1,7 @@
 // The promises that `ctx` returns. They know whether any code waits for them.
 
+import type { Call } from '../run/calls/call.js';
+
 type Callback = (value: unknown) => unknown;
 
 /** The promises that have got the same `resolve`, as in a race that is made by hand. */
@@ -66,7 +68,6 @@ export class Watched extends Promise<unknown> {
     return super.finally(onEnd);
   }
 
-  /** Keeps a rejection from counting as unhandled, since the code may await the call later. */
   markAsHandled(): void {
     void super.then(undefined, () => {});
   }
@@ -90,6 +91,10 @@ export class Watched extends Promise<unknown> {
     };
     void super.then(decide, () => {});
   }
+}
+
+export function usageOf(call: Call): Usage {
+  return (call.promise as Watched).usage;
 }
 
 /** Whether the engine has made this function to resolve another promise. */

@@ -3,7 +3,7 @@
 // A promise cannot learn that from the language. So `Promise.race` and `Promise.any` are wrapped.
 // They return what the originals return, and do nothing else outside a workflow's function.
 
-import { type ScopedRun, currentScope } from './scope.js';
+import { type ScopedRun, currentScope } from '../run/scope.js';
 import type { Watched } from './watched.js';
 
 type Race = (this: unknown, members: Iterable<unknown>) => Promise<unknown>;
@@ -40,5 +40,5 @@ function decided(run: ScopedRun, members: readonly unknown[]): void {
     if (usage) usage.decidedRaces++;
     else branches.push(member);
   }
-  if (branches.length > 0) run.raceDecided(branches);
+  if (branches.length > 0) run.raceDecided?.(branches);
 }

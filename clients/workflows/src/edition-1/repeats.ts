@@ -2,8 +2,8 @@
 // that swallows the error. A skipped compensation does more harm than one more step, so a call is
 // a repeat only if its stack, its code and its name all agree.
 
-import type { Call } from '../calls/call.js';
-import { Step } from '../calls/step.js';
+import type { Call } from '../run/calls/call.js';
+import { Step } from '../run/calls/step.js';
 import { type Stack, goesBack, hasMovedOn, innerPlaceOf, placeOf } from './stacks.js';
 
 /** Words by which a name says that its call undoes something. */

@@ -4,11 +4,12 @@
 // code gets the rejections only when the cancelled work has ended, so that its clean-up knows of
 // each step that has succeeded all the same.
 
-import { CancelledError } from '../../errors.js';
-import type { Call } from '../calls/call.js';
-import { Continuation } from '../calls/continuation.js';
+import { CancelledError } from '../errors.js';
+import type { Call } from '../run/calls/call.js';
+import { isShielded } from '../run/calls/continuation.js';
+import type { Method } from '../run/rules.js';
 import type { CleanUp } from './clean-up.js';
-import type { Method } from './stacks.js';
+import { usageOf } from './watched.js';
 
 export interface CancellationRules {
   isRequested: boolean;
@@ -20,11 +21,6 @@ export interface CancellationRules {
   /** Rejects the next call that waits for that, if there is one. */
   deliverNext(): boolean;
   endTurn(hasMadeCalls: boolean): void;
-}
-
-/** The next run would not know of the cancellation, so nothing protects a continue-as-new. */
-export function isShielded(call: Call): boolean {
-  return call.scope?.shield !== undefined && !(call instanceof Continuation);
 }
 
 export class Cancellation implements CancellationRules {
@@ -39,7 +35,7 @@ export class Cancellation implements CancellationRules {
   request(open: readonly Call[]): void {
     this.isRequested = true;
     for (const call of open.filter((it) => !isShielded(it))) {
-      if (!call.promise.usage.hasLost) this.#stopping.add(call);
+      if (!usageOf(call).hasLost) this.#stopping.add(call);
       this.cleanUp?.cancelled(call);
       call.cancel();
     }

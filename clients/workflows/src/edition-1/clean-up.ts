@@ -4,16 +4,15 @@
 // clean-up. But a loop or a pool that swallows the error reacts too, so a call that only repeats
 // the cancelled work does not count. The history records the verdicts, and a replay goes by them.
 
-import type { Call } from '../calls/call.js';
-import { Continuation } from '../calls/continuation.js';
-import type { Notes } from '../notes.js';
-import { type WarningKind, type Warnings, listed } from '../warnings.js';
+import type { Call } from '../run/calls/call.js';
+import { Continuation } from '../run/calls/continuation.js';
+import type { Notes } from '../run/notes.js';
+import type { Method } from '../run/rules.js';
+import { type WarningKind, type Warnings, listed } from '../run/warnings.js';
 import { type Reaction, Repeats, afterCleanUp, afterRefusal } from './repeats.js';
-import { type Method, type Stack, captureStack } from './stacks.js';
+import { type Stack, captureStack } from './stacks.js';
 
 export class CleanUp {
-  /** The workflow marks all its clean-up with `ctx.shield`. */
-  isStrict = false;
   readonly #repeats = new Repeats();
   readonly #stacks = new WeakMap<Call, Stack>();
   readonly #reactions = new WeakMap<Call, Reaction>();
@@ -31,6 +30,7 @@ export class CleanUp {
   constructor(
     private readonly notes: Notes,
     private readonly warnings: Warnings,
+    private readonly isStrict: boolean,
   ) {
     const recorded = notes.all('cancellation');
     this.#allowed = new Set(recorded.flatMap(({ allowed }) => allowed));

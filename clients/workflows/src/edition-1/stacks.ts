@@ -1,8 +1,7 @@
 // Tells a loop from a `catch` or `finally` by the stacks of two calls. A handler of an error always
 // stands after the call that has failed, so code that comes back to that call is in a loop.
 
-/** A method of `ctx`. A stack begins at its caller. */
-export type Method = (...args: never) => unknown;
+import type { Method } from '../run/rules.js';
 
 interface Frame {
   /** Identifies the function. */
