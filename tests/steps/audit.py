@@ -20,6 +20,7 @@ class Marker:
     state: str
     at: int
     execution: str | None
+    event_id: int
 
 
 def markers(events):
@@ -35,7 +36,7 @@ def _marker(event):
         found = re.search(r"execution (\S+) has failed", recorded.failure.message)
         assert found, f"{step} has an error that the plan does not throw: {recorded.failure}"
         execution = found[1]
-    return Marker(step["name"], step["attempt"], step["state"], event.event_time.ToMilliseconds(), execution)
+    return Marker(step["name"], step["attempt"], step["state"], event.event_time.ToMilliseconds(), execution, event.event_id)
 
 
 def audit(events, executions):

@@ -9,7 +9,9 @@ const traces = new WeakMap();
 let replayed;
 
 export function note(kind, fields) {
-  writeSync(file, `${JSON.stringify({ kind, at: Date.now(), pid: process.pid, ...fields })}\n`);
+  // All processes share the monotonic clock, which orders what happens within a millisecond.
+  const times = { at: Date.now(), tick: Number(process.hrtime.bigint() / 1000n) };
+  writeSync(file, `${JSON.stringify({ kind, ...times, pid: process.pid, ...fields })}\n`);
 }
 
 export function beginTrace(ctx) {

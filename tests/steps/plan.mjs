@@ -70,10 +70,12 @@ const races = {
   },
   nested: ([first, ...others]) => Promise.race([first(), races.bare(others)]),
   wrapped: (waits) => Promise.race(waits.map(async (wait) => await wait())),
+  stopping: (waits, ctx) => ctx.race(waits),
 };
 
 const signals = {
   async signal(ctx, { name, timeout }, flow) {
+    seeListener(ctx);
     const value = await ctx.signal(name, { timeout: timeout ?? undefined });
     if (value) see(ctx, 'signal', value);
     return next(flow, value?.split(' ')[0] ?? 'timeout');
@@ -82,10 +84,12 @@ const signals = {
   async listen(ctx, { names, count, form, keeps, reminders, each }, flow) {
     const waits = names.map((name) => () => ctx.signal(name));
     if (keeps) waits[0] = keptWait(ctx, names[0]);
+    const select = async (timeout) => (await ctx.select(names, { timeout }))?.value;
+    const race = (ms) => races[form](ms ? [...waits, () => ctx.sleep(ms)] : waits, ctx);
     let reminded = 0;
+    seeListener(ctx);
     for (let read = 0; read < count;) {
-      const reminder = reminders[reminded];
-      const value = await races[form](reminder ? [...waits, () => ctx.sleep(reminder)] : waits);
+      const value = await (form === 'select' ? select : race)(reminders[reminded]);
       if (value) {
         see(ctx, 'signal', value);
         waits[0].renewAfter?.(value);
@@ -98,6 +102,7 @@ const signals = {
 
   async handle(ctx, { name, count, timeout, each }, flow) {
     let read = 0;
+    seeListener(ctx);
     const remove = ctx.on(name, async (value) => {
       see(ctx, 'signal', value);
       read++;
@@ -110,6 +115,11 @@ const signals = {
     return flow;
   },
 };
+
+/** A cancelled run may refuse the wait that follows. */
+function seeListener(ctx) {
+  if (!ctx.isCancelled) see(ctx, 'listens', '');
+}
 
 /** One wait enters race after race, until it has won. A signal's value begins with its name. */
 function keptWait(ctx, name) {
@@ -150,9 +160,9 @@ const branches = {
   },
 
   // The winner is in the name of the next step, so a replay must find the same one.
-  async race(ctx, { parts, then }, flow) {
-    const enter = async (part, index) => [index, await follow(ctx, part, flow)];
-    const [winner, { after }] = await Promise.race(parts.map(enter));
+  async race(ctx, { parts, then, stops }, flow) {
+    const entries = parts.map((part, index) => async () => [index, await follow(ctx, part, flow)]);
+    const [winner, { after }] = await races[stops ? 'stopping' : 'bare'](entries, ctx);
     const noted = await follow(ctx, numbered(then, `won-by-${winner}`), { ...flow, after });
     return { ...flow, after: noted.after };
   },
@@ -263,4 +273,6 @@ async function run(ctx, root, value = '') {
 export const workflows = {
   plan: sdk.workflow('plan', run),
   strict: sdk.workflow('strict', run, { cancellation: 'strict' }),
+  // The released SDKs have no editions.
+  ...(sdk.defineSignal && { second: sdk.workflow('second', run, { edition: 2 }) }),
 };

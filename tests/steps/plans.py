@@ -49,8 +49,9 @@ def parallel(*parts):
     return {"kind": "parallel", "parts": parts}
 
 
-def race(name, *parts):
-    return {"kind": "race", "parts": [caught(part) for part in parts], "then": step(name)}
+def race(name, *parts, stops=False):
+    """If it `stops` its losers, it is a `ctx.race`."""
+    return {"kind": "race", "parts": [caught(part) for part in parts], "then": step(name), "stops": stops}
 
 
 def caught(part):

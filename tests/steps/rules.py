@@ -98,7 +98,8 @@ def a_condition_holds_or_has_timed_out(run, _crew):
 def dropped_work_is_finished_or_reported(run, _crew):
     if run.end in ("Completed", "ContinuedAsNew") and not run.cancellation:
         finished = {it.name for it in run.markers if it.state == "completed"}
-        for name in {*run.seen("dropped"), *run.seen("unawaited")} - finished:
+        stopped = {it.get("name") for race in walk(run.input[0]) if race.get("stops") for it in walk(race)}
+        for name in {*run.seen("dropped"), *run.seen("unawaited")} - finished - stopped:
             assert run.warns("unfinished-calls", name), f"{name} was dropped in silence"
 
 
@@ -107,6 +108,19 @@ def an_unhandled_error_is_reported(run, _crew):
         is_reported = any(it["kind"] == "unhandled-error" for it in run.warnings())
         unhandled = set(run.seen("thrown")) - set(run.seen("awaited"))
         assert is_reported or not unhandled, f"{unhandled} threw in silence"
+
+
+def no_signal_is_passed_over(run, crew):
+    """Once the code listens, a step's result follows each signal that was acknowledged before that step ended."""
+    listens_from = next((index for index, it in enumerate(run.trace) if it[0] == "listens"), len(run.trace))
+    results = {it[1] for it in run.trace[listens_from:] if it[0] == "result"}
+    ended = {it["execution"]: it["tick"] for it in run.ledger("success")}
+    acknowledged = {it["value"]: it["tick"] for it in crew.stage.ledger("acknowledged", run.name)}
+    signals = [it for it in run.of("WorkflowExecutionSignaled") if attributes(it).signal_name != WAKE_SIGNAL]
+    for marker in (it for it in run.markers if it.state == "completed" and it.name in results):
+        later = [values_of(attributes(it).input)[0] for it in signals if it.event_id > marker.event_id]
+        passed = [it for it in later if acknowledged.get(it, float("inf")) < ended[marker.execution]]
+        assert not passed, f"the code got the result of {marker.name} before the signals {passed}"
 
 
 def no_signal_is_lost(chain, crew):
@@ -172,4 +186,5 @@ RULES = [
     a_condition_holds_or_has_timed_out,
     dropped_work_is_finished_or_reported,
     an_unhandled_error_is_reported,
+    no_signal_is_passed_over,
 ]

@@ -15,6 +15,10 @@ QUERY = {"kind": "query", "name": "input"}
 UNDO = "undo-"
 # In these races, a signal may go to a branch that has lost. The run must then warn of that.
 LOSSY_FORMS = ["nested", "wrapped", "hand-made"]
+# `ctx.select` and `ctx.race`.
+EXACT_FORMS = ["select", "stopping"]
+# The workflows "plan" and "strict" have edition 1, and "second" has edition 2.
+WORKFLOWS = {"plan": 3, "strict": 1, "second": 4}
 # A theme says when the run is cancelled, or what else is special. They take turns, so that each group of seeds has them all.
 THEMES = ["plain", "any step", "last step", "any time", "pool", "clean-up", "last signal", "after race", "long", "broken", "continued"]
 RELEASED_THEMES = ["plain", "any step", "last step", "any time", "pool", "after race"]
@@ -27,17 +31,18 @@ def signal_of(name):
 class Scenario:
     """`plan` is for the `workflow`, and `messages` are for the caller, each with its delay in ms.
 
-    A `released` one has only what the released SDK can run to an end.
+    A `released` one has only what the first released SDK can run to an end.
     """
 
-    def __init__(self, seed, task_timeout, released=False):
+    def __init__(self, seed, task_timeout, released=False, workflows=WORKFLOWS):
         self._dice = random.Random(seed)
         self._numbers = itertools.count()
         self._task_timeout, self._released = task_timeout, released
         self._is_in_child = False
         themes = RELEASED_THEMES if released else THEMES
         self.theme = themes[seed % len(themes)]
-        self.workflow = "strict" if self._chance(0.3) and not released else "plan"
+        self.workflow = "plan" if released else self._dice.choices([*workflows], [*workflows.values()])[0]
+        self._has_editions = "second" in workflows and not released
         self.messages = []
         self.plan = sequence(step("first"), *self._themed())
         if self._chance(0.3) and not released:
@@ -60,7 +65,7 @@ class Scenario:
                 saga["undo"][0]["sends"] = [CANCEL]
                 return [parallel(saga, self._part(2)), step("last")]
             case "after race":
-                race = plans.race(self._name(), self._part(1), self._guarded(plans.sleep(3_600_000)))
+                race = self._race(self._part(1), self._guarded(plans.sleep(3_600_000)))
                 return [self._listen(), race, step(self._name(), sends=[CANCEL]), self._part(1), step("last")]
             case "long":
                 steps = plans.pool([step(self._name()) for _ in range(150)], "lanes", 10, swallows=False)
@@ -95,12 +100,15 @@ class Scenario:
             (1, self._leaf),
             (3, lambda: sequence(*self._several(depth))),
             (4, lambda: parallel(*self._several(depth))),
-            (2, lambda: plans.race(self._name(), *self._several(depth))),
+            (2, lambda: self._race(*self._several(depth))),
             (2, lambda: self._guarded(self._part(depth - 1))),
             (1, lambda: self._throwing(depth - 1)),
             (0 if self._released else 2, lambda: self._child(depth - 1)),
         )
         return caught(made) if expected(made) == FAILED and self._chance(0.8) else made
+
+    def _race(self, *parts):
+        return plans.race(self._name(), *parts, stops=self.workflow == "second" and self._chance(0.6))
 
     def _several(self, depth):
         return [self._part(depth - 1) for _ in range(self._dice.randint(2, 3))]
@@ -125,14 +133,14 @@ class Scenario:
         return step(prefix + self._name(), self._ms(), failures, pause=self._dice.choice([20, 100]), deaf=self._chance(0.5))
 
     def _pool(self):
-        """Outside a strict workflow, what follows a swallowed cancellation counts as clean-up."""
+        """In the workflow "plan", what follows a swallowed cancellation counts as clean-up."""
         length = self._dice.randint(1, 2)
         items = [sequence(*[self._step() for _ in range(length)]) for _ in range(self._dice.randint(3, 7))]
-        return plans.pool(items, self._dice.choice(["limit", "lanes"]), self._dice.randint(1, 4), swallows=self.workflow == "strict")
+        return plans.pool(items, self._dice.choice(["limit", "lanes"]), self._dice.randint(1, 4), swallows=self.workflow != "plan")
 
     def _guarded(self, part, shielded=False):
         shielded = shielded or (self._chance(0.5) and not self._released)
-        prefix = UNDO if shielded or self.workflow != "strict" else ""
+        prefix = UNDO if shielded or self.workflow == "plan" else ""
         return plans.guarded(prefix + self._name(), part, [self._step(prefix), self._step(prefix)], shielded)
 
     def _throwing(self, depth):
@@ -152,13 +160,14 @@ class Scenario:
     def _listen(self):
         names = [self._name() for _ in range(self._dice.randint(2, 3))]
         sent = self._dice.choices(names, k=self._dice.randint(2, 5))
-        form = self._dice.choice(["bare", "bare", "mapped", "mapped", "any", *LOSSY_FORMS])
+        forms = [] if self.workflow == "second" else ["bare", "bare", "mapped", "mapped", "any", *LOSSY_FORMS]
+        form = self._dice.choice(forms + EXACT_FORMS if self._has_editions else forms)
         reminders = [1 + self._ms() for _ in range(self._dice.choice([0, 0, 1, 2]))]
         # A loop that can lose signals must not wait for all of them.
         if form in LOSSY_FORMS or self._released:
             reminders += [200, 0]
         count = len(sent) - self._dice.choice([0, 0, 1])
-        return self._fed(plans.listen(names, count, form, self._chance(0.3), reminders, self._reaction()), sent)
+        return self._fed(plans.listen(names, count, form, form not in EXACT_FORMS and self._chance(0.3), reminders, self._reaction()), sent)
 
     def _handle(self):
         name, count = self._name(), self._dice.randint(1, 3)

@@ -15,21 +15,28 @@ from stage import TASK_TIMEOUT
 from temporalio.api.workflowservice.v1 import GetWorkflowExecutionHistoryResponse
 from trial import Trial
 
-RELEASE = "c2c4fa9a"
 ROOT = SDK.parents[1]
 CLOSE_COMMANDS = {"Completed": 4, "Failed": 5, "Canceled": 7}
 
 pytestmark = [pytest.mark.nightly, on_one_server]
 
 
-@pytest.fixture(scope="session")
-def released(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("released")
-    archive = subprocess.run(["git", "archive", f"{RELEASE}:clients/workflows"], cwd=ROOT, stdout=subprocess.PIPE, check=True)
+def build(release, folder):
+    archive = subprocess.run(["git", "archive", f"{release}:clients/workflows"], cwd=ROOT, stdout=subprocess.PIPE, check=True)
     subprocess.run(["tar", "-x"], cwd=folder, input=archive.stdout, check=True)
     (folder / "node_modules").symlink_to(ROOT / "node_modules")
     subprocess.run(["node", ROOT / "node_modules/typescript7/bin/tsc", "--project", folder], check=True)
     return folder
+
+
+@pytest.fixture(scope="session")
+def released(tmp_path_factory):
+    return build("c2c4fa9a", tmp_path_factory.mktemp("released"))
+
+
+@pytest.fixture(scope="session")
+def with_flag_1(tmp_path_factory):
+    return build("b91c58c1", tmp_path_factory.mktemp("flag-1"))
 
 
 def it_ends(run, _crew):
@@ -49,6 +56,15 @@ def test_histories_of_the_released_sdk_replay_alike(stage, seeds, released):
     trial.start(seeds)
     for [run] in trial.chains():
         trial.apply([it_ends, a_replay_sees_what_the_worker_saw], run)
+    trial.conclude()
+
+
+def test_histories_with_flag_1_replay_alike(stage, seeds, with_flag_1):
+    trial = Trial(stage, seeds, [stage.worker(sdk=with_flag_1)], "120s", workflows={"plan": 2, "strict": 1})
+    trial.start(seeds)
+    for chain in trial.chains():
+        for run in chain:
+            trial.apply([a_replay_sees_what_the_worker_saw], run)
     trial.conclude()
 
 

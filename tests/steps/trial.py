@@ -11,19 +11,19 @@ from history import attributes
 from programs import Rejected
 from rules import RULES, it_is_reported_as_stuck, no_signal_is_lost
 from runs import Run
-from scenarios import Scenario
+from scenarios import WORKFLOWS, Scenario
 
 
 class Trial(Crew):
-    def __init__(self, stage, seeds, workers, task_timeout, released=False):
+    def __init__(self, stage, seeds, workers, task_timeout, released=False, workflows=WORKFLOWS):
         super().__init__(stage, random.Random(seeds[0]), workers)
-        self._task_timeout, self._released = task_timeout, released
+        self._task_timeout, self._kind = task_timeout, {"released": released, "workflows": workflows}
         self._pending, self._chains, self._violations = [], [], []
         self._patience = PATIENCE
 
     def start(self, seeds):
         """Returns how many steps are sure to begin."""
-        scenarios = {f"seed_{seed}": Scenario(seed, self._task_timeout, self._released) for seed in seeds}
+        scenarios = {f"seed_{seed}": Scenario(seed, self._task_timeout, **self._kind) for seed in seeds}
         for name, scenario in scenarios.items():
             self.check_lives()
             options = self.stage.options(name, scenario.plan, self._task_timeout)
