@@ -117,11 +117,7 @@ function testSaga(): void {
   });
 
   it('releases them after a cancellation, and books no more', async () => {
-    // A running step learns of a cancellation sooner if the task's timeout is short.
-    const run = await worker.start(bookTrip, {
-      args: [{ id: 'lima', slow: 'hotel' }],
-      taskTimeout: '3s',
-    });
+    const run = await worker.start(bookTrip, { args: [{ id: 'lima', slow: 'hotel' }] });
     while (!effects.includes('waiting for the hotel')) await once(journal, 'entry');
     await run.cancel();
     await assert.rejects(run.result(), { status: 'cancelled' });

@@ -1,10 +1,10 @@
 import type { Worker } from 'steadfast-workflows';
-import { type Decision, approval } from './workflow.js';
+import { approval, decide } from './workflow.js';
 
 export async function showApproval(worker: Worker): Promise<void> {
   const expense = { employee: 'Ada', manager: 'Grace', cents: 25_000 };
   const run = await worker.start(approval, { args: [expense] });
 
-  await run.signal('decide', { approved: true, by: 'Grace' } satisfies Decision);
+  await run.signal(decide, { approved: true, by: 'Grace' });
   console.log(`The expense is ${await run.result()}.`);
 }

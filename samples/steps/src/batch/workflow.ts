@@ -1,7 +1,7 @@
 // A newsletter goes out in pages, with a delay between them. An operator can pause, resume and
 // cancel it, and ask how far it is.
 
-import { type Duration, workflow } from 'steadfast-workflows';
+import { type Duration, defineQuery, workflow } from 'steadfast-workflows';
 import { sendPage } from './services.js';
 
 export interface Mailing {
@@ -14,12 +14,14 @@ export interface Status {
   isPaused: boolean;
 }
 
+export const statusQuery = defineQuery<Status>('status');
+
 export const newsletter = workflow(
   'newsletter',
   async (ctx, mailing: Mailing, status: Status = { sent: 0, isPaused: false }) => {
     ctx.on('pause', () => (status.isPaused = true));
     ctx.on('resume', () => (status.isPaused = false));
-    ctx.query('status', () => status);
+    ctx.query(statusQuery, () => status);
 
     // A cancellation needs no code: it rejects whichever call the loop awaits.
     while (status.sent < mailing.pages) {
@@ -30,10 +32,10 @@ export const newsletter = workflow(
       await ctx.until(() => !status.isPaused);
 
       const page = status.sent + 1;
-      await ctx.step(`send page ${page}`, () => sendPage(page));
+      await ctx.step('send a page', () => sendPage(page));
       status.sent = page;
     }
     return status.sent;
   },
-  { cancellation: 'strict' },
+  { edition: 2 },
 );

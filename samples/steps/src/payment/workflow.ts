@@ -1,9 +1,11 @@
 // A payment. An outage of the provider is retried, but a declined card is an answer.
 
-import { StepError, workflow } from 'steadfast-workflows';
+import { type Context, StepError, workflow } from 'steadfast-workflows';
 import { CardError, type Order, askForAnotherCard, chargeCard, sendReceipt } from './services.js';
 
-export const payment = workflow('payment', async (ctx, order: Order) => {
+export const payment = workflow('payment', pay, { edition: 2 });
+
+async function pay(ctx: Context<2>, order: Order): Promise<string> {
   try {
     // If the worker dies during the charge, the step runs again with the same key.
     const chargeId = await ctx.step(
@@ -18,7 +20,7 @@ export const payment = workflow('payment', async (ctx, order: Order) => {
     await ctx.step('ask for another card', () => askForAnotherCard(order));
     return 'declined';
   }
-});
+}
 
 /** The cause comes from the history, so it has the error's code but not its class. */
 function isDeclined(error: unknown): boolean {

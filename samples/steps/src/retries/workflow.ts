@@ -1,10 +1,12 @@
 // A webhook. The receiver's answer decides whether the delivery is retried, and when.
 
-import { NonRetryableError, workflow } from 'steadfast-workflows';
+import { type Context, NonRetryableError, workflow } from 'steadfast-workflows';
 import { type Receiver, post } from './services.js';
 
-export const webhook = workflow('webhook', (ctx, receiver: Receiver) =>
-  ctx.step(
+export const webhook = workflow('webhook', deliver, { edition: 2 });
+
+function deliver(ctx: Context<2>, receiver: Receiver): Promise<string> {
+  return ctx.step(
     'deliver',
     async ({ attempt, signal }) => {
       const response = await post(receiver, { attempt, signal });
@@ -12,8 +14,8 @@ export const webhook = workflow('webhook', (ctx, receiver: Receiver) =>
       return `delivered in attempt ${attempt}`;
     },
     { timeout: '30s', retry: { attempts: 5, initialDelay: '200ms', factor: 2 } },
-  ),
-);
+  );
+}
 
 function errorFor({ status, headers }: Response): Error {
   const message = `the receiver has answered ${status}`;

@@ -6,10 +6,9 @@ import { type Part, type Trip, book, release } from './services.js';
 
 const PARTS: Part[] = ['flight', 'hotel', 'car'];
 
-// With 'strict', only the calls inside a shield run after a cancellation.
-export const bookTrip = workflow('bookTrip', bookAll, { cancellation: 'strict' });
+export const bookTrip = workflow('bookTrip', bookAll, { edition: 2 });
 
-async function bookAll(ctx: Context, trip: Trip): Promise<string> {
+async function bookAll(ctx: Context<2>, trip: Trip): Promise<string> {
   const attempted: Part[] = [];
   try {
     for (const part of PARTS) {
@@ -21,13 +20,13 @@ async function bookAll(ctx: Context, trip: Trip): Promise<string> {
   } catch (error) {
     // After a mistake in this code, the run waits for a fix, and then still needs its bookings.
     if (isMistake(error)) throw error;
-    // The shield also holds if a cancellation arrives during the compensation.
+    // After a cancellation, only the calls inside a shield run.
     await ctx.shield(() => compensate(ctx, trip, attempted));
     throw error;
   }
 }
 
-async function compensate(ctx: Context, trip: Trip, parts: Part[]): Promise<void> {
+async function compensate(ctx: Context<2>, trip: Trip, parts: Part[]): Promise<void> {
   for (const part of parts.toReversed()) {
     await ctx.step(`release the ${part}`, () => release(trip, part), {
       retry: { attempts: Infinity },
