@@ -14,7 +14,7 @@ class Load:
 
 
 ONE_STEP = (Load(1, 1), Load(1, 50))
-LOADS = (*ONE_STEP, Load(10, 10))
+LOADS = (*ONE_STEP, Load(10, 10), Load(100, 10))
 # Which process starts the workflows and awaits them, and the title of its tables.
 CALLERS = {"worker": "The caller is the worker", "separate": "The caller is a process of its own"}
 
@@ -97,7 +97,7 @@ def refuse_unknown(words: list[str], known: list[str], flag: str) -> None:
 def times(options: argparse.Namespace) -> Times:
     # Node compiles code only after it has run often. Before that, a workflow costs more. Python needs no such time.
     if options.peers:
-        usual = Times(5, 10, 30) if options.full else Times(3, 1.5, 12)
+        usual = Times(5, 10, 30) if options.full else Times(3, 10, 15)
     else:
         usual = Times(5, 10 if options.full else 2, 1 if options.worker_settings == "python" else 15)
     given = {"runs": options.runs, "seconds": options.seconds, "warm_up_seconds": options.warm_up}

@@ -14,7 +14,7 @@ from sdk_plan import LOADS, PEERS, Load, Times
 from sdk_sides import Side, Sides
 from sdk_tables import DBOS, OURS, P50, RATE, RESTATE
 
-ONE, FIFTY, TEN_STEPS = LOADS
+ONE, FIFTY, TEN_STEPS, HUNDRED_STEPS = LOADS
 
 
 def options(**given: object) -> Namespace:
@@ -34,7 +34,7 @@ class Plan(unittest.TestCase):
 
     def test_a_row_without_the_load_or_the_caller_is_left_out(self) -> None:
         [row] = sdk_plan.rows(options(cases="dbos,bullmq", in_flight="10"))
-        self.assertEqual((row.sdk, row.loads), ("dbos", (TEN_STEPS,)))
+        self.assertEqual((row.sdk, row.loads), ("dbos", (TEN_STEPS, HUNDRED_STEPS)))
         [row] = sdk_plan.rows(options(cases="dbos,bullmq", caller="separate"))
         self.assertEqual((row.sdk, row.callers), ("dbos", ("separate",)))
 
@@ -59,7 +59,7 @@ class Plan(unittest.TestCase):
                 sdk_plan.times(bad)
 
     def test_each_row_warms_up_equally_long(self) -> None:
-        self.assertEqual(sdk_plan.warm_up(PEERS["restate"], 12), [(FIFTY, 6), (TEN_STEPS, 6)])
+        self.assertEqual(sdk_plan.warm_up(PEERS["restate"], 12), [(FIFTY, 4), (TEN_STEPS, 4), (HUNDRED_STEPS, 4)])
         self.assertEqual(sdk_plan.warm_up(PEERS["bullmq"], 12), [(FIFTY, 12)])
         self.assertEqual(sdk_plan.warm_up(sdk_plan.rows(options(in_flight="1"))[0], 12), [(FIFTY, 12)])
 
