@@ -47,8 +47,8 @@ export class ChildError extends Error {
 }
 
 /**
- * Somebody has cancelled the run, or the code has stopped the call. If this error leaves the function
- * of a cancelled run, that ends as cancelled.
+ * Somebody has cancelled the run, or the code has stopped the call. If this error leaves the
+ * function of a cancelled run, that ends as cancelled.
  */
 export class CancelledError extends Error {
   override name = 'CancelledError';

@@ -81,7 +81,7 @@ export function checkName(name: unknown, what: string): asserts name is string {
 export type Named = { readonly name: string } | string;
 
 export function nameOf(named: Named, what: string): string {
-  const name = typeof named === 'string' ? named : named?.name;
+  const name = (named as { name?: unknown } | undefined)?.name ?? named;
   checkName(name, what);
   return name;
 }

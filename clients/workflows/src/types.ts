@@ -21,7 +21,9 @@ export type Stored<T, E extends Edition = 1> = unknown extends T
         ? Converted
         : StoredObject<T, E>;
 
-/** The compiler expands a written array type only when it needs it, so a type may contain itself. */
+/**
+ * The compiler expands a written array type only when it needs it, so a type may contain itself.
+ */
 type StoredObject<T, E extends Edition> =
   T extends ReadonlyMap<infer Key, infer Value>
     ? Map<Stored<Key, E>, Stored<Value, E>>

@@ -14,7 +14,9 @@ export type {
 } from './types.js';
 
 interface Stoppable {
-  /** Its abort in the workflow's function stops the call, which then rejects with a CancelledError. */
+  /**
+   * Its abort in the workflow's function stops the call, which then rejects with a CancelledError.
+   */
   signal?: AbortSignal | undefined;
 }
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { context, trace } from '@opentelemetry/api';
 import { NodeTracerProvider } from '@opentelemetry/sdk-trace-node';
 import { defineQuery, defineSignal } from '../dist/index.js';
-import { suiteIn } from './support.js';
+import { raise, suiteIn } from './support.js';
 
 new NodeTracerProvider().register();
 
@@ -25,6 +25,20 @@ suiteIn([1, 2], 'ctx', (it) => {
     assert.ok(began <= start && start + 50 <= afterStep && afterStep + 200 <= afterSleep);
     assert.ok(afterSleep <= Date.now() && traces.length > 1);
     for (const times of traces) assert.deepEqual(times, traces.at(-1).slice(0, times.length));
+  });
+
+  it('a time that has led to a step is on disk before that begins', async (stage) => {
+    const commits = async () => (await stage.events('workflowTaskCompleted')).length;
+    assert.equal(await stage.run((ctx) => ctx.now() && ctx.step('look', commits)), 1);
+  });
+
+  it('a logger that throws only reaches onError', async (stage) => {
+    const logger = { ...console, info: () => raise(new TypeError('full')) };
+    assert.equal(
+      await stage.run(async (ctx) => ctx.log.info('a') ?? 'done', {}, { logger }),
+      'done',
+    );
+    assert.match(stage.errors.join(), /the logger has thrown: full/);
   });
 
   it('log writes each line once, through replays and queries', async (stage) => {

@@ -70,6 +70,7 @@ suiteIn([2], "a handler's error", (it) => {
   it('fails a run whose function returns before any call could reject', async (stage) => {
     const code = async (ctx) => {
       ctx.on('pay', declined);
+      void ctx.sleep('1h');
       return ctx.shield(() => stage.step(ctx, 'last', () => stage.signal('pay')));
     };
     await assert.rejects(stage.run(code), { status: 'failed', message: /declined/ });
@@ -110,6 +111,23 @@ suiteIn([2], 'waits for signals', (it) => {
     );
     for (const [index, name] of ['b', 'a', 'a'].entries()) await handle.signal(name, index);
     assert.deepEqual([await handle.result(), await stage.warnings()], [[1, 0, 2], []]);
+  });
+
+  it('Promise.all also takes one wait, a caught error, a shield and a race', async (stage) => {
+    const failing = (ctx) => ctx.step('fail', () => raise(new NonRetryableError('no')));
+    const partners = [
+      () => [],
+      (ctx) => [failing(ctx).catch(() => {})],
+      (ctx) => [ctx.shield(() => ctx.sleep(1))],
+      (ctx) => [ctx.race([() => ctx.sleep(1)])],
+    ];
+    await stage.serve((ctx, index) => Promise.all([ctx.signal('go'), ...partners[index](ctx)]));
+    for (const index of partners.keys()) {
+      const handle = await stage.client.start('main', { id: stage.id, args: [index] });
+      await stage.idle();
+      await handle.signal('go', index);
+      assert.equal((await handle.result())[0], index);
+    }
   });
 
   it('a wait that nothing awaits, or whose Promise.all has failed, takes none', async (stage) => {
@@ -177,6 +195,22 @@ suiteIn([2], 'steps and values', (it) => {
     );
   });
 
+  it('parallel branches whose keys depend on timing are reported', async (stage) => {
+    await stage.run((ctx) => {
+      const branch = async () => {
+        await ctx.step('look up', ({ idempotencyKey }) => idempotencyKey);
+        await ctx.step('charge', ({ idempotencyKey }) => idempotencyKey);
+      };
+      return Promise.all([branch(), branch()]);
+    });
+    assert.match((await stage.warnings()).join('|'), /^shared-name: [^|]*step "charge"[^|]*$/);
+  });
+
+  it('a time as a number is no duration', async (stage) => {
+    const code = (ctx) => ctx.sleep(ctx.now() + 500);
+    await assert.rejects(stage.run(code), { name: 'WorkflowStuckError', message: /pass a Date/ });
+  });
+
   it('a Date stays a Date, wherever it goes', async (stage) => {
     const value = { at: new Date(5), all: [undefined, new Map([[new Date(6), undefined]])] };
     const code = async (ctx, input, role) => {
@@ -227,6 +261,16 @@ suiteIn([1, 2], 'a deployment of the other edition', (it) => {
 });
 
 suiteIn([2], 'the end of a run', (it) => {
+  it('reports a failed step that nothing has awaited or caught', async (stage) => {
+    await stage.run(async (ctx) => {
+      const fail = (name) => ctx.step(name, () => raise(new NonRetryableError(name)));
+      const [, later] = [fail('dropped'), fail('awaited'), fail('caught').catch(() => {})];
+      await ctx.sleep(50);
+      await Promise.allSettled([later]);
+    });
+    assert.match((await stage.warnings()).join(), /^unhandled-error: [^,]*"dropped"[^,]*$/);
+  });
+
   it('waits for work that nothing awaits, and aborts the loser of a Promise.race', async (stage) => {
     const end = gate();
     const handle = await stage.start(async (ctx) => {

@@ -59,6 +59,25 @@ suite('a step runs once', (it) => {
     assert.deepEqual(stage.ran.toSorted(), names);
   });
 
+  it('if the server is stopped again while another worker hands its run back', async (outer) => {
+    const [stage, end] = [await restartableStage(outer), gate()];
+    const code = (ctx) => stage.step(ctx, 'long', () => end);
+    const proxy = await stage.proxy();
+    await stage.start(code, { taskTimeout: '1m' }, { address: proxy.address });
+    await untilRunning(stage);
+    for (let others = 0; others < 2; others++) await stage.serve(code);
+    proxy.isDown = true;
+    await stage.server.stop();
+    await stage.server.start();
+    await until(async () => (await stage.http('')).pendingWorkflowTask?.startedTime);
+    await stage.server.stop();
+    await stage.server.start();
+    proxy.isDown = false;
+    end.open('done');
+    const result = await stage.client.handle(stage.id).result();
+    assert.deepEqual([result, stage.ran], ['done', ['long']]);
+  });
+
   it('if the answer to a commit is lost', async (stage) => {
     const [proxy, end] = [await stage.proxy(), gate()];
     const body = () => {

@@ -104,7 +104,11 @@ suite('a start', (it) => {
   it('can wait for a date, also after a signal', async (stage) => {
     const delay = new Date(Date.now() + 1500);
     const handle = await stage.start(async (ctx) => [ctx.now(), await waits(ctx)], { delay });
-    await handle.signal('end', 'early');
+    await stage.client.signalWithStart('main', {
+      id: stage.id,
+      signal: 'end',
+      signalArgs: ['early'],
+    });
     const [began, value] = await handle.result();
     assert.deepEqual([began >= delay.getTime(), value], [true, 'early']);
   });
@@ -161,6 +165,7 @@ suite('a schedule', (it) => {
       [{ cron: '61 * * * *' }, /61|[Mm]inute/],
       [{ cron: '@daily', timeZone: 'Mars/Olympus' }, /Mars/],
       [{ every: '1h', timeZone: 'Europe/Berlin' }, /timeZone needs cron/],
+      [{ every: 1500 }, /whole seconds/],
       [{ every: '1h', overlap: 'queue' }, /overlap must be/],
     ];
     for (const [options, message] of mistakes)

@@ -41,6 +41,35 @@ suiteIn([1, 2], 'ctx.race', (it) => {
     assert.deepEqual(stage.ran, ['book', 'winner', 'release']);
   });
 
+  it("it waits for a loser's clean-up, and reports if that fails", async (stage) => {
+    await stage.run(async (ctx) => {
+      const release = () =>
+        ctx
+          .sleep(50)
+          .then(() => stage.step(ctx, 'release', () => raise(new NonRetryableError('no'))));
+      await ctx.race([
+        () => ctx.sleep(1),
+        () => ctx.sleep('1h').finally(() => ctx.shield(release)),
+      ]);
+      await stage.step(ctx, 'acquire');
+    });
+    assert.deepEqual(stage.ran, ['release', 'acquire']);
+    assert.match((await stage.warnings()).join(), /^unhandled-error: .*"release"/);
+  });
+
+  it("the winner's other work goes on, and a dropped result is reported", async (stage) => {
+    const code = async (ctx) => {
+      const deaf = () => ctx.step('charge', (info) => untilAborted(info).catch(() => {}));
+      const [mail] = await ctx.race([
+        deaf,
+        () => ctx.step('wait', String).then(() => [stage.step(ctx, 'mail')]),
+      ]);
+      return mail;
+    };
+    assert.equal(await stage.run(code), 'mail');
+    assert.match((await stage.warnings()).join(), /^late-result: step "charge"/);
+  });
+
   it('the first error wins too', async (stage) => {
     const failing = (ctx) => ctx.step('fail', () => raise(new NonRetryableError('no')));
     const code = (ctx) => nameOfError(ctx.race([() => ctx.sleep('1h'), () => failing(ctx)]));

@@ -166,7 +166,9 @@ function join(
   run: RunInfo,
 ): Handle<never> {
   if (run?.type?.name !== workflowType?.name) {
-    const message = `the id "${workflowId}" belongs to a run of workflow "${run?.type?.name}", and not of "${workflowType?.name}"`;
+    const message =
+      `the id "${workflowId}" belongs to a run of workflow "${run?.type?.name}", ` +
+      `and not of "${workflowType?.name}"`;
     throw Object.assign(new AlreadyStartedError(workflowId), { message });
   }
   const origin = { joinedRunId: run?.execution?.runId, firstRunId: run?.firstRunId };
@@ -185,17 +187,33 @@ async function signalWithStart(
   if (!Array.isArray(signalArgs)) throw new TypeError('signalArgs must be an array');
   const request = startRequest(nameOf(workflow, WORKFLOW), start, taskQueue);
   const { signalName, input: signalInput } = packSignal(signal, signalArgs);
-  // The server would also signal a run of another workflow, so that is refused first.
-  const known = await describe(connection, request.workflowId).catch((error: unknown) => {
-    if (!hasCode(error, 'NOT_FOUND')) throw error;
-  });
-  const joined = known && isOpen(known) ? join(connection, request, known) : undefined;
+  const joined = await signalOpenRun(connection, request, signalName, signalArgs);
+  if (joined) return joined;
   const { runId, started } = await connection.call('SignalWithStartWorkflowExecution', {
     ...request,
     signalName,
     signalInput,
   });
   if (started) return new RunHandle(connection, request.workflowId, { runId, firstRunId: runId });
-  if (joined && runId === known?.execution?.runId) return joined;
   return join(connection, request, await describe(connection, request.workflowId, runId));
+}
+
+/**
+ * The server's own call would also signal a run of another workflow, and would end a run's delay.
+ */
+async function signalOpenRun(
+  connection: Connection,
+  request: StartRequest,
+  signalName: string,
+  values: unknown[],
+): Promise<Handle<never> | undefined> {
+  try {
+    const run = await describe(connection, request.workflowId);
+    const handle = run && isOpen(run) ? join(connection, request, run) : undefined;
+    await handle?.signal(signalName, ...values);
+    return handle;
+  } catch (error) {
+    if (!hasCode(error, 'NOT_FOUND')) throw error;
+    return undefined;
+  }
 }

@@ -35,17 +35,17 @@ export interface Handle<Result = unknown> {
   /** Waits for the end of the run, also while the server is away. The signal only ends the wait. */
   result(options?: { signal?: AbortSignal | undefined }): Promise<Result>;
   /** Returns when the signal is on disk. A handler gets all values, and `ctx.signal` the first. */
-  signal(name: string, ...values: unknown[]): Promise<void>;
   signal<Values extends unknown[]>(
     signal: SignalDefinition<Values>,
     ...values: NoInfer<Values>
   ): Promise<void>;
+  signal(name: string, ...values: unknown[]): Promise<void>;
   /** Calls what the run has registered with `ctx.query`, also after its end. It needs a worker. */
-  query<Answer = unknown>(name: string, ...args: unknown[]): Promise<Answer>;
   query<Answer, Args extends unknown[]>(
     query: QueryDefinition<Answer, Args>,
     ...args: NoInfer<Args>
   ): Promise<Answer>;
+  query<Answer = unknown>(name: string, ...args: unknown[]): Promise<Answer>;
   /** The state of the run now. It needs no worker. */
   status(): Promise<RunStatus>;
   /** Asks the run to cancel, and does not wait for its end. */
@@ -70,8 +70,9 @@ export function packSignal(
   values: unknown[],
 ): { signalName: string; input: Payload[] } {
   const signalName = nameOf(signal, 'the name of a signal');
-  if (signalName === WAKE_SIGNAL)
+  if (signalName === WAKE_SIGNAL) {
     throw new TypeError(`the signal "${signalName}" is reserved for workers`);
+  }
   // A handler in another language may refuse an argument that it does not expect.
   const count = values.findLastIndex((value) => value !== undefined) + 1;
   return { signalName, input: pack(values.slice(0, count), `the value of signal "${signalName}"`) };
@@ -119,8 +120,9 @@ export class RunHandle<Result> implements Handle<Result> {
         return;
       } catch (error) {
         const mayHaveSuccessor = hasCode(error, 'NOT_FOUND') && workflowExecution.runId;
-        if (!mayHaveSuccessor || (await this.#latestRunId()) === workflowExecution.runId)
+        if (!mayHaveSuccessor || (await this.#latestRunId()) === workflowExecution.runId) {
           throw error;
+        }
       }
     }
   }
@@ -144,8 +146,9 @@ export class RunHandle<Result> implements Handle<Result> {
   }
 
   async terminate(reason?: string): Promise<void> {
-    if (reason !== undefined && typeof reason !== 'string')
+    if (reason !== undefined && typeof reason !== 'string') {
       throw new TypeError('the reason must be a text');
+    }
     await this.#unlessClosed(
       this.#connection.call('TerminateWorkflowExecution', { ...this.#chain(), reason }),
     );
@@ -178,8 +181,9 @@ export class RunHandle<Result> implements Handle<Result> {
     if (!this.#knownRunId) return run;
     if (run.workflowExecutionInfo?.firstRunId !== this.#firstRunId) {
       let runId: string | undefined = this.#knownRunId;
-      for (; runId; runId = nextRunId(await this.#pollClose(runId)))
+      for (; runId; runId = nextRunId(await this.#pollClose(runId))) {
         run = await this.#describe(runId);
+      }
     }
     this.#knownRunId = run.workflowExecutionInfo?.execution?.runId;
     return run;

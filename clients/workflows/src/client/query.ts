@@ -6,7 +6,10 @@ import type { Query } from '../wire/messages.js';
 import { pack, unpack } from '../wire/payloads.js';
 import { isFailing, whyStuck } from './status.js';
 
-/** On Temporal's server, a worker that runs a step gets a query with its next task, and a task may take 2 minutes. */
+/**
+ * On Temporal's server, a worker that runs a step gets a query with its next task, and a task may
+ * take 2 minutes.
+ */
 const WAIT_FOR_BUSY_RUN = 180_000;
 /** The server keeps one query for a run's next task. The other callers ask again this soon. */
 const PAUSE = 200;
@@ -31,8 +34,9 @@ export async function query(
     } catch (error) {
       if (!(error instanceof ServerError)) throw error;
       if (OTHER_CODE.test(error.message) && tries < TRIES_FOR_OTHER_CODE) continue;
-      if (error.code === 'INVALID_ARGUMENT')
+      if (error.code === 'INVALID_ARGUMENT') {
         throw new QueryError(execution.workflowId, name, error.message);
+      }
       if (!NO_ANSWER.includes(error.code)) throw error;
       const reason = await whyUnanswered(connection, execution, error);
       if (reason || Date.now() > deadline) {
@@ -53,8 +57,9 @@ async function ask(
     { execution, query: question },
     { awaitsResult: true, pauseMax: PAUSE },
   );
-  if (queryRejected)
+  if (queryRejected) {
     throw new QueryError(execution.workflowId, question.queryType, 'the run is paused');
+  }
   return unpack(queryResult, `the answer to query "${question.queryType}"`)[0];
 }
 

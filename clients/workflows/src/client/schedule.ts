@@ -9,6 +9,8 @@ import type { Duration } from '../types.js';
 import type { Request } from '../wire/rpcs.js';
 import { RUN_OPTIONS, type StartOptions, startRequest } from './start.js';
 
+/** Processes that declare one schedule at the same time try again after a random pause. */
+const CONFLICT_PAUSE_MAX = 100;
 const OVERLAPS = { skip: 1, wait: 2, replace: 4, allow: 6 };
 
 export interface ScheduleOptions<Args extends unknown[] = unknown[]> extends Pick<
@@ -22,7 +24,10 @@ export interface ScheduleOptions<Args extends unknown[] = unknown[]> extends Pic
   every?: Duration | undefined;
   /** For `cron`, such as "Europe/Berlin". The default is UTC. */
   timeZone?: string | undefined;
-  /** While the last run is open: "skip" the new one, let it "wait", "replace" the old one, or "allow" both. */
+  /**
+   * While the last run is open: "skip" the new one, let it "wait", "replace" the old one, or
+   * "allow" both.
+   */
   overlap?: keyof typeof OVERLAPS | undefined;
   /** Each run times out after this time. */
   deadline?: Duration | undefined;
@@ -43,8 +48,9 @@ export function toSchedule(
       `overlap must be one of ${Object.keys(OVERLAPS).join(', ')}, but is "${overlap}"`,
     );
   }
-  if (types.isDate(run.deadline))
+  if (types.isDate(run.deadline)) {
     throw new TypeError('the deadline of a schedule must be a duration');
+  }
   return {
     spec: toSpec(cron, every, timeZone),
     action: { startWorkflow: startRequest(workflow, run, taskQueue) },
@@ -53,10 +59,11 @@ export function toSchedule(
 }
 
 function toSpec(cron?: string, every?: Duration, timezoneName?: string): Schedule['spec'] {
-  if ((cron === undefined) === (every === undefined))
+  if ((cron === undefined) === (every === undefined)) {
     throw new TypeError('a schedule needs either cron or every');
+  }
   if (every !== undefined && timezoneName !== undefined) throw new TypeError('timeZone needs cron');
-  if (every !== undefined) return { interval: [{ interval: toMilliseconds(every, 'every') }] };
+  if (every !== undefined) return { interval: [{ interval: toInterval(every) }] };
   checkName(cron, 'cron');
   // As in a crontab, a fixed time of day has one run also when the clocks change.
   const isFixed = !cron
@@ -66,6 +73,12 @@ function toSpec(cron?: string, every?: Duration, timezoneName?: string): Schedul
   const option =
     isFixed && !/\s#|^\s*@(every|hourly)/.test(cron) ? ' # steadfast: clock-changes=once' : '';
   return { cronString: [cron.trim() + option], timezoneName };
+}
+
+function toInterval(every: Duration): number {
+  const ms = toMilliseconds(every, 'every');
+  if (ms % 1000 !== 0) throw new TypeError(`every must be whole seconds, but is ${ms} ms`);
+  return ms;
 }
 
 /** Creates the schedule, or replaces its settings. A pause stays. */
@@ -84,16 +97,18 @@ export async function upsertSchedule(
     const request = { scheduleId, schedule: { ...schedule, state }, requestId: randomUUID() };
     try {
       if (!existing) await connection.call('CreateSchedule', request);
-      else
+      else {
         await connection.call('UpdateSchedule', {
           ...request,
           conflictToken: existing.conflictToken,
         });
+      }
       return;
     } catch (error) {
       const isConflict = error instanceof ServerError && error.message.includes('conflict token');
       if (!isConflict && !hasCode(error, 'ALREADY_EXISTS')) throw error;
     }
+    await connection.pause(Math.random() * CONFLICT_PAUSE_MAX);
   }
 }
 

@@ -1,10 +1,12 @@
 // The options of a start, and its request.
 
 import { randomUUID } from 'node:crypto';
-import { types } from 'node:util';
+import { inspect, types } from 'node:util';
 import { checkName, checkOptions, millisecondsUntil, toTaskTimeout } from '../options.js';
 import { traceHeader } from '../tracing.js';
 import type { Duration } from '../types.js';
+import { tagOf } from '../values/classes.js';
+import type { Payload } from '../wire/messages.js';
 import { jsonPayload, pack } from '../wire/payloads.js';
 import type { Request } from '../wire/rpcs.js';
 
@@ -90,6 +92,11 @@ function timesOf({ delay, deadline }: StartOptions): [number | undefined, number
   const delayMs =
     delay === undefined || delay === 0 ? undefined : millisecondsUntil(delay, now, 'delay');
   const begin = now + (delayMs ?? 0);
+  if (delayMs && types.isDate(deadline) && deadline.getTime() <= begin) {
+    throw new TypeError(
+      'the deadline is before the end of the delay, so the run could never begin',
+    );
+  }
   return [
     delayMs,
     deadline === undefined ? undefined : millisecondsUntil(deadline, begin, 'deadline'),
@@ -97,13 +104,18 @@ function timesOf({ delay, deadline }: StartOptions): [number | undefined, number
 }
 
 function toSearchAttributes(attributes: SearchAttributes): StartRequest['searchAttributes'] {
-  if (typeof attributes !== 'object' || Array.isArray(attributes)) {
+  if (tagOf(attributes) !== 'Object') {
     throw new TypeError("searchAttributes must be an object, as in { Customer: 'ada' }");
   }
   const entries = Object.entries(attributes).filter(([, value]) => value !== undefined);
-  const payloads = entries.map(([name, value]) => [
-    name,
-    jsonPayload(types.isDate(value) ? value.toISOString() : value),
-  ]);
+  const payloads = entries.map(([name, value]) => [name, toAttribute(name, value)]);
   return { indexedFields: Object.fromEntries(payloads) };
+}
+
+function toAttribute(name: string, value: unknown): Payload {
+  const isNumeric = types.isDate(value) || typeof value === 'number';
+  if (typeof value === 'bigint' || (isNumeric && !Number.isFinite(Number(value)))) {
+    throw new TypeError(`the search attribute ${name} cannot be ${inspect(value)}`);
+  }
+  return jsonPayload(value);
 }

@@ -4,7 +4,7 @@
 import { CancelledError } from '../errors.js';
 import type { Call } from '../run/calls/call.js';
 import { Continuation, isShielded } from '../run/calls/continuation.js';
-import { flagsOf, isCommit } from '../run/rules.js';
+import { flagsOf, isCommit } from '../run/flags.js';
 import type { HistoryEvent } from '../wire/messages.js';
 import type { CancellationRules } from './cancellation.js';
 

@@ -62,6 +62,10 @@ export class Edition1 implements Rules {
     return this.run.isHistoryLong;
   }
 
+  track<T>(promise: Promise<T>): Promise<T> {
+    return promise;
+  }
+
   newPromise(executor: Executor): CallPromise {
     return new Watched(executor);
   }

@@ -19,7 +19,7 @@ interface Turn {
   hasEndedLoser: boolean;
 }
 
-export class RacedSignals extends Signals {
+export class RacedSignals extends Signals<Run> {
   readonly #ages = new WeakMap<SignalWait, Age>();
   /** A wait that may have been abandoned has taken a signal, and the code has not reacted. */
   readonly #doubted = new Map<Queue, SignalWait>();
@@ -107,8 +107,9 @@ export class RacedSignals extends Signals {
     if (typeof receiver !== 'function') this.#noteDelivery(signal, queue, receiver);
     super.deliver(queue, receiver);
     if (queue.unread.length > 0) return;
-    for (const wait of queue.waits)
+    for (const wait of queue.waits) {
       if (this.#overdue.has(wait) && !wait.isCancelled) this.timeOut(wait);
+    }
   }
 
   /** A loser such as `ctx.signal('stop').then(() => (isStopped = true))` still needs its signal. */

@@ -1,7 +1,7 @@
 // The time of `ctx.now()`. It comes from the history, so a replay reads the same times.
 
 import type { HistoryEvent } from '../wire/messages.js';
-import { isCommit } from './rules.js';
+import { isCommit } from './flags.js';
 
 export class Clock {
   /** Milliseconds since 1970, by the server's clock. It never goes back. */

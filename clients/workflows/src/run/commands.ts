@@ -63,8 +63,8 @@ export class Commands {
   }
 
   /**
-   * The history has the marker of a step. Returns whether it is one that was sent, and so need not be
-   * read: the events that follow a commit begin with its own.
+   * The history has the marker of a step. Returns whether it is one that was sent, and so need not
+   * be read: the events that follow a commit begin with its own.
    */
   confirmStep(): boolean {
     if (this.#sentSteps === 0) return false;

@@ -1,6 +1,7 @@
 // The `ctx` of a run. Its methods are bound, so code may destructure it.
 
 import { type Named, checkName, nameOf } from '../options.js';
+import { toFailure } from '../wire/failures.js';
 import type { Payload } from '../wire/messages.js';
 import type { Context, Logger } from '../workflow.js';
 import type { Call } from './calls/call.js';
@@ -29,9 +30,9 @@ export function createContext(run: Run): Context {
     continueAsNew: method(run, 'continueAsNew', create.continuation),
     on: (name: Named, handler: Callback) => setHandler(run, name, handler),
     query: (name: Named, handler: Callback) => setQuery(run, name, handler),
-    shield: (code) => shield(run, code),
-    race: (branches) => checkedRace(run, branches),
-    now: () => run.clock.now,
+    shield: (code) => run.rules.track(shield(run, code)),
+    race: (branches, ...rest: unknown[]) => run.rules.track(checkedRace(run, branches, rest)),
+    now: () => run.now(),
     get log() {
       return (logger ??= createLogger(run));
     },
@@ -71,7 +72,7 @@ function setHandler(run: Run, signal: Named, handler: Callback): () => void {
     run,
     kind: 'workflow',
     isHandler: true,
-    race: undefined,
+    branch: undefined,
   };
   return run.rules.signals.setHandler(name, (input) => {
     run.isAwake = true;
@@ -114,17 +115,21 @@ async function shield<T>(run: Run, code: () => T | PromiseLike<T>): Promise<T> {
   run.checkCall('shield');
   const shield = { isOpen: true };
   try {
-    return await inScope(
-      { ...currentScope(), run, kind: 'workflow', shield, race: undefined },
-      code,
-    );
+    const outer = currentScope();
+    const scope = { ...outer, run, kind: 'workflow', shield, shieldedFrom: outer?.branch } as const;
+    return await inScope(scope, code);
   } finally {
     shield.isOpen = false;
   }
 }
 
-function checkedRace(run: Run, branches: readonly (() => unknown)[]): Promise<never> {
+function checkedRace(
+  run: Run,
+  branches: readonly (() => unknown)[],
+  rest: unknown[],
+): Promise<never> {
   const example = "ctx.race([() => ctx.step(…), () => ctx.sleep('1h')])";
+  if (rest.length > 0) throw new TypeError(`ctx.race has no options; it is used as in ${example}`);
   create.checkFunction(Array.isArray(branches) && branches[0], example);
   for (const branch of branches) create.checkFunction(branch, example);
   return (run.checkCall('race') ? race(run, branches) : new Promise(() => {})) as Promise<never>;
@@ -136,7 +141,12 @@ function createLogger(run: Run): Logger {
     (level: keyof Logger) =>
     (...values: unknown[]): void => {
       const isReplay = run.notes.isReplaying && currentScope()?.kind !== 'step';
-      if (!isReplay) run.observer.logger?.[level](...values);
+      try {
+        if (!isReplay) run.observer.logger?.[level](...values);
+      } catch (error) {
+        // A replay would not throw here.
+        run.report(`the logger has thrown: ${toFailure(error).message}`, error);
+      }
     };
   return {
     debug: method('debug'),

@@ -1,5 +1,5 @@
-// The rules of edition 2 (docs/reference/small-sdk.md#the-rules). None reads a name, a stack or source
-// text, and none needs a patched global.
+// The rules of edition 2 (docs/reference/small-sdk.md#the-rules). None reads a name, a stack or
+// source text, and none needs a patched global.
 
 import { CancelledError } from '../errors.js';
 import { toFailure } from '../wire/failures.js';
@@ -8,8 +8,10 @@ import type { Call, CallPromise, Executor } from './calls/call.js';
 import { isShielded } from './calls/continuation.js';
 import { Step } from './calls/step.js';
 import { failCommand } from './commands.js';
-import { EDITIONS, type Rules } from './rules.js';
+import { EDITIONS } from './flags.js';
+import type { Rules } from './rules.js';
 import type { Run } from './run.js';
+import { StepKeys } from './step-keys.js';
 import { Stop } from './stop.js';
 import { Tracked, usageOf } from './tracked.js';
 
@@ -26,14 +28,17 @@ export class Edition2 implements Rules {
   isCancelled = false;
   /** Ends all calls outside shields, after a cancellation or a handler's error. */
   #stop?: Stop;
-  readonly #stepCounts = new Map<string, number>();
+  readonly #keys: StepKeys;
+  /** The calls that have failed, with no sign yet that the code has seen that. */
+  readonly #failed: Call[] = [];
 
   /** `originalRunId` is that of the run before its resets. */
   constructor(
     private readonly run: Run,
-    private readonly originalRunId: string,
+    originalRunId: string,
   ) {
     this.signals = new AwaitedSignals(run);
+    this.#keys = new StepKeys(run, originalRunId);
   }
 
   get shouldContinueAsNew(): boolean {
@@ -44,17 +49,18 @@ export class Edition2 implements Rules {
     return new Tracked(executor);
   }
 
+  track<T>(promise: Promise<T>): Promise<T> {
+    return new Tracked((resolve, reject) => void promise.then(resolve, reject)) as Promise<T>;
+  }
+
   begin(call: Call): void {
     if (this.#stop && !isShielded(call)) return this.#stop.refuse(call);
-    if (call instanceof Step) {
-      call.repeat = this.#stepCounts.get(call.name) ?? 0;
-      this.#stepCounts.set(call.name, call.repeat + 1);
-    }
+    if (call instanceof Step) this.#keys.count(call);
     call.begin();
   }
 
-  keyOf({ name, repeat }: Step): string {
-    return `${this.originalRunId} ${repeat} ${name}`;
+  keyOf(step: Step): string {
+    return this.#keys.of(step);
   }
 
   cancel(): void {
@@ -75,19 +81,21 @@ export class Edition2 implements Rules {
   /** Each call that ends early has a stop of its own. */
   cancelled(): void {}
 
-  settled(): void {}
+  settled(call: Call): void {
+    if (call.isRejected && !call.isCancelled && !usageOf(call).isAwaited) this.#failed.push(call);
+  }
 
   deliverNext(): boolean {
     return false;
   }
 
   endTurn(): void {
-    const { run } = this;
+    const [run, stop] = [this.run, this.#stop];
     this.signals.endTurn();
-    // The function has returned before a call could give it a handler's error.
-    const unseen = this.isCancelled || this.#stop?.hasRejected ? undefined : this.#stop;
-    if (unseen && run.outcome?.completeWorkflowExecution)
-      run.outcome = failCommand(toFailure(unseen.reason));
+    if (!stop || this.isCancelled || !run.outcome?.completeWorkflowExecution) return;
+    // The function has returned, and must not do so without knowing of a handler's error.
+    const hasReached = (call: Call): boolean => !call.scope?.isHandler && isObserved(call);
+    if (!stop.rejected.some(hasReached)) run.outcome = failCommand(toFailure(stop.reason));
   }
 
   endTurns(): void {}
@@ -105,11 +113,20 @@ export class Edition2 implements Rules {
     return true;
   }
 
-  prepareClose(): void {}
+  prepareClose(): void {
+    for (const call of this.#failed) {
+      if (!isObserved(call)) this.run.unhandled(call.promise, call.error);
+    }
+  }
 
   #interrupt(reason: unknown): void {
     if (this.#stop) return;
     this.#stop = new Stop(this.run.stops, reason);
     this.#stop.end([...this.run.calls.open.values()].filter((call) => !isShielded(call)));
   }
+}
+
+function isObserved(call: Call): boolean {
+  const { isAwaited, hasCatch } = usageOf(call);
+  return isAwaited || hasCatch;
 }

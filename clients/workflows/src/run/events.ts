@@ -6,7 +6,7 @@ import { Child } from './calls/child.js';
 import { Step } from './calls/step.js';
 import { readMarker } from './marker.js';
 import { isNote } from './notes.js';
-import { checkFlags } from './rules.js';
+import { checkFlags } from './flags.js';
 import type { Run } from './run.js';
 
 export class Events {

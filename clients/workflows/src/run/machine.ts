@@ -15,7 +15,8 @@ import { complete, endStranded, fail, warnAboutLeftovers } from './ending.js';
 import { Events } from './events.js';
 import { type Marker, markerCommand, markerKey } from './marker.js';
 import { type Start, continueCommand, inheritedSignals } from './next-run.js';
-import { type Rules, isCommit, recordedEdition } from './rules.js';
+import { isCommit, recordedEdition } from './flags.js';
+import type { Rules } from './rules.js';
 import { type Observer, Run } from './run.js';
 import { type RunFacts, inScope } from './scope.js';
 import type { Timers } from './timers.js';
@@ -135,7 +136,9 @@ export class Machine {
     warnAboutLeftovers(this.run);
   }
 
-  /** Reads what a replay must know in advance. Even a run whose notes are damaged gets its rules. */
+  /**
+   * Reads what a replay must know in advance. Even a run whose notes are damaged gets its rules.
+   */
   #prepare(events: readonly HistoryEvent[]): void {
     try {
       this.run.notes.read(events);
@@ -182,7 +185,9 @@ export class Machine {
   }
 }
 
-/** Whether a task brings the event to the code. The others only confirm the commands of a commit. */
+/**
+ * Whether a task brings the event to the code. The others only confirm the commands of a commit.
+ */
 function isNews(event: HistoryEvent): boolean {
   return !(
     event.workflowTaskCompleted ??

@@ -31,8 +31,9 @@ export function failedQuery(error: unknown): QueryResult {
 
 function ask(run: Run, name: string, input?: Payload[]): unknown {
   if (name === METADATA) return metadata(run);
-  if (name === STACK_TRACE)
+  if (name === STACK_TRACE) {
     return Array.from(run.calls.open.values(), (call) => describe(run, call)).join('\n');
+  }
   const handler = run.queries.get(name);
   if (!handler) {
     throw new Error(`the workflow has no query "${name}"; it has ${quoted(run.queries.keys())}`);
@@ -45,7 +46,8 @@ function ask(run: Run, name: string, input?: Payload[]): unknown {
 }
 
 function describe({ rules }: Run, call: Call): string {
-  return `call ${call.number}: ${call.label}${rules.hasLost(call) ? ', which has lost a race' : ''}`;
+  const remark = rules.hasLost(call) ? ', which has lost a race' : '';
+  return `call ${call.number}: ${call.label}${remark}`;
 }
 
 function metadata({ rules, queries }: Run): object {

@@ -1,46 +1,73 @@
-// `ctx.race`, and the option `signal` of a call: the ways in which code stops its own calls.
+// `ctx.race`.
 
 import { CancelledError } from '../errors.js';
 import type { Call } from './calls/call.js';
+import { branchesOf, lostBranches, stoppersOf } from './own-stops.js';
 import type { Run } from './run.js';
-import { type Race, currentScope, inScope } from './scope.js';
+import { type Branch, currentScope, inScope } from './scope.js';
 import { Stop } from './stop.js';
+import { listed } from './warnings.js';
 
-/** Those of the races that are decided. */
-const stops = new WeakMap<Race, Stop>();
-
-function* racesOf({ scope }: Call): Generator<Race> {
-  for (let race = scope?.race; race; race = race.outer) yield race;
+interface Entrant extends Branch {
+  ended?: Promise<unknown>;
+  hasReturned?: boolean;
 }
 
-export async function race(run: Run, branches: readonly (() => unknown)[]): Promise<unknown> {
+export async function race(run: Run, functions: readonly (() => unknown)[]): Promise<unknown> {
+  const entrants = functions.map((code) => enter(run, code));
+  const ends = entrants.map((it) => Promise.allSettled([it.ended]).then(() => it));
+  const winner = await Promise.race(ends);
+  const losers = entrants.filter((it) => it !== winner);
+  const stop = stopAll(run, losers);
+  await whileOpen(run, losers);
+  for (const loser of losers) warnOfLateResult(run, loser, stop);
+  return winner.ended;
+}
+
+function enter(run: Run, code: () => unknown): Entrant {
   const outer = currentScope();
-  const own: Race = { outer: outer?.race };
-  const scope = { ...outer, run, kind: 'workflow', race: own } as const;
-  const first = Promise.race(branches.map((code) => inScope(scope, async () => await code())));
-  await first.catch(() => {});
+  const branch: Entrant = { outer: outer?.branch };
+  branch.ended = inScope({ ...outer, run, kind: 'workflow', branch }, async () => {
+    const value = await code();
+    branch.hasReturned = true;
+    return value;
+  });
+  return branch;
+}
+
+function stopAll(run: Run, losers: readonly Entrant[]): Stop {
   const stop = new Stop(run.stops, new CancelledError('the call has lost its race'));
-  stops.set(own, stop);
-  stop.end([...run.calls.open.values()].filter((call) => [...racesOf(call)].includes(own)));
-  await stop.ended();
-  return first;
+  for (const loser of losers) {
+    lostBranches.set(loser, stop);
+    loser.ended?.catch((error: unknown) => run.unhandled(loser.ended as Promise<unknown>, error));
+  }
+  const hasLost = (call: Call): boolean => stoppersOf(call).some((it) => losers.includes(it));
+  stop.end([...run.calls.open.values()].filter(hasLost));
+  return stop;
 }
 
-/** The stop that refuses a new call, because its race is decided or its signal is aborted. */
-export function stopOf(run: Run, call: Call): Stop | undefined {
-  if (call.signal?.aborted) return abortStop(run);
-  if (!call.scope?.race) return undefined;
-  return Array.from(racesOf(call), (race) => stops.get(race)).find(Boolean);
+/** Resolves between two turns, when the losers have no open call, not even in a shield. */
+function whileOpen(run: Run, losers: readonly Branch[]): Promise<void> {
+  const isOfLoser = (call: Call): boolean => branchesOf(call).some((it) => losers.includes(it));
+  return new Promise((resolve) => {
+    run.endingRaces.add(function tryToEnd() {
+      if ([...run.calls.open.values()].some(isOfLoser)) return false;
+      run.endingRaces.delete(tryToEnd);
+      run.isAwake = true;
+      resolve();
+      return true;
+    });
+  });
 }
 
-export function stopAtAbort(run: Run, call: Call, signal: AbortSignal): void {
-  const onAbort = (): void => {
-    if (run.checkAbort()) abortStop(run).end([call]);
-  };
-  signal.addEventListener('abort', onAbort);
-  call.onSettled = () => signal.removeEventListener('abort', onAbort);
-}
-
-function abortStop(run: Run): Stop {
-  return new Stop(run.stops, new CancelledError("the call's signal is aborted"));
+/** A loser that gets a rejection knows that it has lost. One that returns does not. */
+function warnOfLateResult(run: Run, loser: Entrant, stop: Stop): void {
+  const isOwn = (call: Call): boolean => branchesOf(call).includes(loser);
+  const labels = stop.succeeded.filter(isOwn).map((call) => call.label);
+  if (labels.length === 0 || !loser.hasReturned || stop.rejected.some(isOwn)) return;
+  run.warnings.add(
+    'late-result',
+    `${listed(labels)} has succeeded after it had lost a ctx.race, which drops its result; ` +
+      'let the work obey its signal, or keep its result in a variable',
+  );
 }

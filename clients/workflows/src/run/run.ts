@@ -17,7 +17,7 @@ import { SignalWait } from './calls/waits.js';
 import { Clock } from './clock.js';
 import { Commands } from './commands.js';
 import { Notes } from './notes.js';
-import { stopAtAbort, stopOf } from './race.js';
+import { stopAtAbort, stopOf } from './own-stops.js';
 import type { Method, Rules } from './rules.js';
 import { type RunFacts, type ScopedRun, currentScope } from './scope.js';
 import type { Stop } from './stop.js';
@@ -51,8 +51,12 @@ export class Run implements Caller, ScopedRun {
   readonly notes = new Notes(this.commands);
   readonly warnings = new Warnings(this.notes, (text, cause) => this.report(text, cause));
   readonly clock = new Clock();
-  /** Those that have calls. */
+  /** The stops whose calls have not all settled. */
   readonly stops = new Set<Stop>();
+  /**
+   * The races that wait for their losers. Each function returns whether its race has now returned.
+   */
+  readonly endingRaces = new Set<() => boolean>();
   readonly queries = new Map<string, (...args: never) => unknown>();
   /** The machine chooses them by the history, before anything else happens. */
   rules!: Rules;
@@ -66,6 +70,8 @@ export class Run implements Caller, ScopedRun {
   runningHandlers = 0;
   /** The server advises a continue-as-new. */
   isHistoryLong = false;
+  /** The code has read a time that only a commit makes final. */
+  hasUnsavedTime = false;
   /** A turn is due, or the code is in one. */
   isAwake = false;
   /** The code is in a query or a condition. */
@@ -99,6 +105,11 @@ export class Run implements Caller, ScopedRun {
     return unpack(payloads, what, this.rules.keepsDates);
   }
 
+  now(): number {
+    this.hasUnsavedTime ||= this.isAwake && !this.notes.isReplaying;
+    return this.clock.now;
+  }
+
   /** Gives the code turns until there is nothing more to deliver. */
   async takeTurns(): Promise<void> {
     for (let turns = 1; this.isAwake || (!this.fault && this.#deliverNext()); turns++) {
@@ -106,6 +117,7 @@ export class Run implements Caller, ScopedRun {
       await new Promise(nextTick);
       this.isAwake = false;
       this.rules.endTurn();
+      this.calls.countBeforeTurn = this.calls.count;
       if (turns === TURNS_MAX) this.fault ??= new Fault('EndlessLoop', ENDLESS_LOOP);
       if (turns % TURNS_AT_ONCE === 0) await setImmediate();
     }
@@ -140,7 +152,9 @@ export class Run implements Caller, ScopedRun {
     return this.isAwake;
   }
 
-  /** Like `checkTurn`, for the abort of a call's signal. A listener of that event must not throw. */
+  /**
+   * Like `checkTurn`, for the abort of a call's signal. A listener of that event must not throw.
+   */
   checkAbort(): boolean {
     const isInTurn = this.isAwake && !this.#isReading && currentScope()?.kind !== 'step';
     if (!isInTurn) this.#wentOnLate(FOREIGN_ABORT);
@@ -186,6 +200,7 @@ export class Run implements Caller, ScopedRun {
 
   #deliverNext(): boolean {
     for (const stop of this.stops) if (stop.rejectNext()) return true;
+    for (const tryToEnd of this.endingRaces) if (tryToEnd()) return true;
     if (this.rules.deliverNext() || this.rules.signals.deliverNext()) return true;
     for (const condition of this.calls.conditions) {
       if (this.read(() => condition.check())) return true;

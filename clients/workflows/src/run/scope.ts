@@ -29,8 +29,9 @@ export interface ActivityInfo {
   readonly signal: AbortSignal;
 }
 
-export interface Race {
-  readonly outer?: Race;
+/** One function of a `ctx.race`. */
+export interface Branch {
+  readonly outer?: Branch | undefined;
 }
 
 export interface Scope {
@@ -38,8 +39,10 @@ export interface Scope {
   readonly kind: 'workflow' | 'step';
   /** The `ctx.shield` that the code is in. It is open until its function has ended. */
   readonly shield?: { isOpen: boolean };
-  /** The `ctx.race` that the code is in, unless a shield lies between. */
-  readonly race?: Race;
+  /** The innermost function of a `ctx.race` that the code is in. */
+  readonly branch?: Branch | undefined;
+  /** The branch around the innermost shield. Neither it nor those around it can stop the code. */
+  readonly shieldedFrom?: Branch | undefined;
   /** Set in an activity. `claimId` names its permit. */
   readonly activity?: { readonly info: ActivityInfo; readonly claimId: string };
   readonly isHandler?: boolean;

@@ -2,16 +2,17 @@
 
 import type { Payload } from '../wire/messages.js';
 import { sizeOf } from '../wire/payloads.js';
-import type { SignalWait } from './calls/waits.js';
-import type { Run } from './run.js';
-import { listed } from './warnings.js';
+import type { Signal, SignalWait } from './calls/waits.js';
+import { type Warnings, listed } from './warnings.js';
 
 /** A worker sends this signal to get a task. The code never sees it. */
 export const WAKE_SIGNAL = '__steadfast_wake';
 
-export interface Signal {
-  readonly name: string;
-  readonly input: Payload[];
+export type { Signal };
+
+interface Receiver {
+  readonly hasEnded: boolean;
+  readonly warnings: Warnings;
 }
 
 export type Handler = (input: Payload[]) => void;
@@ -25,7 +26,7 @@ export interface Queue {
 }
 
 /** Each edition says which receiver gets a signal. */
-export abstract class Signals {
+export abstract class Signals<Run extends Receiver = Receiver> {
   /** Whether the code has had a wait or a handler. */
   areUsed = false;
   unreadBytes = 0;

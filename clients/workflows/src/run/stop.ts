@@ -6,13 +6,14 @@
 import type { Call } from './calls/call.js';
 
 export class Stop {
-  hasRejected = false;
+  /** The calls that it has rejected, and those that have succeeded all the same. */
+  readonly rejected: Call[] = [];
+  readonly succeeded: Call[] = [];
   /** The work that may still succeed. */
   readonly #stopping = new Set<Call>();
   readonly #toReject: Call[] = [];
-  #onEnd?: () => void;
 
-  /** It is in `active` while it has calls. They reject with `reason`. */
+  /** It adds itself to the set `active` until its calls have settled. They reject with `reason`. */
   constructor(
     private readonly active: Set<Stop>,
     readonly reason: unknown,
@@ -32,11 +33,6 @@ export class Stop {
     this.cancelled(call);
   }
 
-  /** Resolves when all its calls have settled. */
-  ended(): Promise<void> | undefined {
-    return this.active.has(this) ? new Promise((resolve) => (this.#onEnd = resolve)) : undefined;
-  }
-
   cancelled(call: Call): void {
     this.#stopping.delete(call);
     this.#toReject.push(call);
@@ -44,16 +40,15 @@ export class Stop {
 
   settled(call: Call): void {
     this.#stopping.delete(call);
-    if (this.#stopping.size + this.#toReject.length > 0) return;
-    this.active.delete(this);
-    this.#onEnd?.();
+    if (!call.isRejected) this.succeeded.push(call);
+    if (this.#stopping.size + this.#toReject.length === 0) this.active.delete(this);
   }
 
   /** Returns whether it has rejected a call. */
   rejectNext(): boolean {
     const call = this.#stopping.size === 0 ? this.#toReject.shift() : undefined;
     if (!call) return false;
-    this.hasRejected = true;
+    this.rejected.push(call);
     call.reject(this.reason);
     return true;
   }

@@ -1,38 +1,39 @@
 // The promises of edition 2, which know how the code waits for them.
 //
-// `await`, `Promise.all`, `Promise.race` and the like all read a promise's `constructor`. If that is
-// `Promise`, `await` waits without a call of `then`, while the others call it at once. `Promise.all`
-// passes the same `reject` for all members, but a `resolve` for each.
+// `await`, `Promise.all`, `Promise.race` and the like all read a promise's `constructor`. If that
+// is `Promise`, `await` waits without a call of `then`, while the others call it at once.
+// `Promise.all` passes the same `reject` for all members, but a `resolve` for each.
 
 type Callback = (value: never) => unknown;
 
-/** The calls of `ctx` in one `Promise.all`, `Promise.race` or the like. */
+/** One `Promise.all`, `Promise.race` or the like, as far as the promises of `ctx` in it show. */
 interface Combination {
   readonly resolvers: Set<Callback>;
-  readonly members: Usage[];
+  hasFailed: boolean;
 }
 
-/** By their `reject`. */
+/** Each is found by the `reject` function that it passes to `then`. */
 const combinations = new WeakMap<Callback, Combination>();
 
 /** What the code has done with a call's promise, and with those that `then` has made of it. */
 export class Usage {
   isAwaited = false;
   hasCallbacks = false;
-  isRejected = false;
+  hasCatch = false;
   /** It is awaited outside of a combination. */
   isAwaitedAlone = false;
   readonly combinations: Combination[] = [];
 
-  /** Nothing shows whether a combination with only one call is a race. */
+  /** Only a second `resolve` function proves that a combination is a `Promise.all`. */
   get mayBeRaced(): boolean {
     return this.combinations.some(({ resolvers }) => resolvers.size < 2);
   }
 
   /** Whether code would get its value. A `Promise.all` that has failed takes none. */
   get hasReceiver(): boolean {
-    const isOpen = ({ members }: Combination): boolean => !members.some((it) => it.isRejected);
-    return this.isAwaitedAlone || this.hasCallbacks || this.combinations.some(isOpen);
+    return (
+      this.isAwaitedAlone || this.hasCallbacks || this.combinations.some((it) => !it.hasFailed)
+    );
   }
 }
 
@@ -41,7 +42,10 @@ let isChaining = false;
 
 export class Tracked extends Promise<unknown> {
   usage = new Usage();
-  /** Set from a read of `constructor` until the next microtask: `isAwaitedAlone` before that read. */
+  /**
+   * A read of `constructor` counts as an `await`, unless `then` follows in the same microtask.
+   * Until then, this keeps the earlier value of `isAwaitedAlone`, so that `then` can restore it.
+   */
   #beforeRead?: boolean;
 
   static {
@@ -59,10 +63,16 @@ export class Tracked extends Promise<unknown> {
     onError?: ((error: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
     const { usage } = this;
-    if (onValue && onError) this.#onAwait(onValue, onError);
-    else usage.hasCallbacks ||= Boolean(onValue);
+    const combination = onValue && onError ? this.#onAwait(onValue, onError) : undefined;
+    usage.hasCallbacks ||= Boolean(onValue && !onError);
+    usage.hasCatch ||= Boolean(onError);
+    const noteFailure = (error: unknown): B | PromiseLike<B> => {
+      if (combination) combination.hasFailed = true;
+      if (!onError) throw error;
+      return onError(error);
+    };
     isChaining = true;
-    const next = super.then(onValue, onError) as Promise<unknown> as Tracked;
+    const next = super.then(onValue, noteFailure) as Promise<unknown> as Tracked;
     isChaining = false;
     next.usage = usage;
     return next as Promise<unknown> as Promise<A | B>;
@@ -74,8 +84,9 @@ export class Tracked extends Promise<unknown> {
   }
 
   markAsHandled(): void {
-    this.usage.isRejected = true;
-    void this.then(undefined, () => {});
+    isChaining = true;
+    void super.then(undefined, () => {});
+    isChaining = false;
   }
 
   #onRead(): void {
@@ -84,17 +95,17 @@ export class Tracked extends Promise<unknown> {
     void Promise.resolve().then(() => (this.#beforeRead = undefined));
   }
 
-  #onAwait(resolve: Callback, reject: Callback): void {
+  #onAwait(resolve: Callback, reject: Callback): Combination | undefined {
     const { usage } = this;
     usage.isAwaited = true;
     usage.isAwaitedAlone = this.#beforeRead ?? true;
-    if (this.#beforeRead === undefined) return;
+    if (this.#beforeRead === undefined) return undefined;
     this.#beforeRead = undefined;
-    const combination = combinations.get(reject) ?? { resolvers: new Set(), members: [] };
+    const combination = combinations.get(reject) ?? { resolvers: new Set(), hasFailed: false };
     combinations.set(reject, combination);
     combination.resolvers.add(resolve);
-    combination.members.push(usage);
     usage.combinations.push(combination);
+    return combination;
   }
 }
 

@@ -9,6 +9,8 @@ export type WarningKind =
   | 'lost-signal'
   | 'empty-signal'
   | 'competing-waits'
+  | 'late-result'
+  | 'shared-name'
   | 'unfinished-calls'
   | 'unfinished-handlers'
   | 'unhandled-error'

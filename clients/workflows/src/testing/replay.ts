@@ -1,7 +1,7 @@
 // Checks code against a history, as a worker does before it goes on with a run.
 
 import { Machine } from '../run/machine.js';
-import { recordedEdition } from '../run/rules.js';
+import { recordedEdition } from '../run/flags.js';
 import { Fault } from '../wire/failures.js';
 import type { HistoryEvent } from '../wire/messages.js';
 import { listenForRejections } from '../worker/rejections.js';

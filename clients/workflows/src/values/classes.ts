@@ -42,8 +42,9 @@ function isPlainAt(value: unknown, depth: number, keepsDates: boolean): boolean 
   if (value === null || value === undefined) return true;
   if (typeof value !== 'object') return Number.isFinite(value);
   if (depth > PLAIN_DEPTH_MAX) return false;
-  if ((value as Fields).toJSON)
+  if ((value as Fields).toJSON) {
     return !keepsDates && types.isDate(value) && !Number.isNaN(value.getTime());
+  }
   if (Array.isArray(value)) {
     if (keepsDates && value.includes(undefined)) return false;
     for (const element of value) if (!isPlainAt(element, depth + 1, keepsDates)) return false;
@@ -51,8 +52,9 @@ function isPlainAt(value: unknown, depth: number, keepsDates: boolean): boolean 
   }
   const isLiteral = value.constructor === Object && !(Symbol.toStringTag in value);
   if (!isLiteral && (tagOf(value) !== 'Object' || isResource(value))) return false;
-  for (const key in value)
+  for (const key in value) {
     if (!isPlainAt((value as Fields)[key], depth + 1, keepsDates)) return false;
+  }
   return true;
 }
 

@@ -83,10 +83,12 @@ class Encoder {
     }
     const toJson = (value as Fields | undefined)?.toJSON;
     const converted: unknown = typeof toJson === 'function' ? toJson.call(value, key) : value;
-    if (types.isDate(value) && converted === value.toISOString())
+    if (types.isDate(value) && converted === value.toISOString()) {
       this.additions.push([path, 'Date']);
-    if (value === undefined && typeof path.at(-1) === 'number')
+    }
+    if (value === undefined && typeof path.at(-1) === 'number') {
       this.additions.push([path, 'undefined']);
+    }
     if (typeof converted !== 'object' || converted === null) return this.#scalar(converted, path);
 
     const referencesBefore = this.#references;

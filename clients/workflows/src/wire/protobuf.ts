@@ -185,7 +185,10 @@ export function converted<Sent, T>(
   };
 }
 
-/** A map that is mostly `usual`, which has one entry. That is encoded once, and recognised by its bytes. */
+/**
+ * A map that is mostly `usual`, which has one entry. That is encoded once, and recognised by its
+ * bytes.
+ */
 export function mapWithUsual<T>(
   type: Type<T>,
   usual: Record<string, T>,

@@ -73,7 +73,10 @@ async function runAttempt(
   await connection.call(`RespondActivityTask${end}`, request, options).catch(report);
 }
 
-/** An attempt that outlasts the grace of a stop fails at once, so that its retry need not wait for a timeout. */
+/**
+ * An attempt that outlasts the grace of a stop fails at once, so that its retry need not wait for a
+ * timeout.
+ */
 function unlessGivenUp(
   work: Promise<Outcome>,
   givenUp: AbortSignal,

@@ -34,7 +34,10 @@ export class BufferedEvents {
     return heldSince + Math.max(WATCH_AFTER.min, startedEventId * WATCH_AFTER.perEvent);
   }
 
-  /** Calls `onEvents` if an event arrives during the present task. The server ends the poll with the task. */
+  /**
+   * Calls `onEvents` if an event arrives during the present task. The server ends the poll with the
+   * task.
+   */
   async watch(): Promise<void> {
     const { task } = this.lease;
     this.#watched = task.startedEventId;

@@ -3,7 +3,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { ServerError } from '../errors.js';
 import { DELAY_MAX } from '../options.js';
-import { HANDS_BACK } from '../run/rules.js';
+import { HANDS_BACK } from '../run/flags.js';
 import type { Command, HistoryEvent } from '../wire/messages.js';
 import { BufferedEvents } from './buffered-events.js';
 import { CACHES } from './hand-back.js';
@@ -142,6 +142,7 @@ export class Driver {
       if (move === 'close') return this.#close();
       this.canBeWoken = move === 'renew';
       const commands = machine.commands.take();
+      machine.run.hasUnsavedTime = false;
       if (!budget.fits(commands, machine)) {
         await budget.measure();
         if (!budget.fits(commands, machine)) return this.#stopAtLimit(commands);
@@ -151,7 +152,9 @@ export class Driver {
     }
   }
 
-  /** A signal that was acknowledged before a step ended reaches the code before that step's outcome. */
+  /**
+   * A signal that was acknowledged before a step ended reaches the code before that step's outcome.
+   */
   #recordOutcomes(): Promise<void> {
     return this.#steps.needsCheck ? this.#recordAfterSignals() : this.#steps.recordOutcomes();
   }
@@ -187,8 +190,8 @@ export class Driver {
     if (close) return this.#mayClose(close) ? 'close' : 'renew';
     const mayRest = !isBusy && !fault && !machine.isStranded;
     if (mayRest && machine.dueSteps.length === 0 && commands.fitOneCommit) return 'rest';
-    // A step begins only when all earlier outcomes are on disk.
-    if (!commands.isEmpty) return 'renew';
+    // A step begins only when all that has led to it is on disk.
+    if (!commands.isEmpty || (machine.run.hasUnsavedTime && !fault)) return 'renew';
     if (Date.now() >= this.#renewal.dueAt) return 'renew';
     if (isBusy && !this.#isGivenUp) return 'work';
     if (fault) return 'fail';

@@ -3,7 +3,7 @@
 // worker, that one hands the run back, so that the steps do not run twice.
 
 import { randomBytes } from 'node:crypto';
-import { HANDS_BACK } from '../run/rules.js';
+import { HANDS_BACK } from '../run/flags.js';
 import { WAKE_SIGNAL } from '../run/signals.js';
 import { SDK_NAME } from '../wire/failures.js';
 import type { TaskQueue } from '../wire/messages.js';
@@ -37,12 +37,13 @@ export function formerHolder(
   const started = tail.events.find((event) => event.workflowTaskStarted);
   const queue = scheduled?.workflowTaskScheduled?.taskQueue;
   const starter = tail.ends.length > 0 ? started?.workflowTaskStarted?.identity : undefined;
+  const sticky = queue?.kind === own.kind ? queue?.name : undefined;
+  // After a commit that keeps the run, any other starter was only about to hand it back.
+  const isKept = !tail.committer.endsWith(CACHES) && !wasHandedBack(tail, unavailableAt);
   const name =
-    QUEUE_IN_IDENTITY.exec(starter ?? '')?.[1] ??
-    (queue?.kind === own.kind ? queue?.name : undefined);
+    (isKept ? sticky : undefined) ?? QUEUE_IN_IDENTITY.exec(starter ?? '')?.[1] ?? sticky;
   if (!name || name === own.name) return undefined;
-  const mayHaveRestarted = Date.now() - unavailableAt < RESTART_TIME;
-  const mayHold = mayHaveHolder(tail, mayHaveRestarted) || hasOutlivedTimeout(tail, starter);
+  const mayHold = mayHaveHolder(tail, unavailableAt) || hasOutlivedTimeout(tail, starter);
   return mayHold ? { ...own, name } : undefined;
 }
 
@@ -60,15 +61,25 @@ function hasOutlivedTimeout({ events, ends }: Tail, starter?: string): boolean {
   );
 }
 
+/** An outage since then may have kept the task from its worker. */
+function wasHandedBack({ commit, committer }: Tail, unavailableAt: number): boolean {
+  // The server's clock may be behind, so only a recent outage counts.
+  const isLater =
+    unavailableAt >= (commit?.eventTime ?? 0) && Date.now() - unavailableAt < RESTART_TIME;
+  return committer.endsWith(HANDS_BACK) && !isLater;
+}
+
 /** A run is handed back only once, unless the server has taken it from its worker again. */
-function mayHaveHolder({ committer, ends }: Tail, mayHaveRestarted: boolean): boolean {
-  const wasHandedBack = committer.endsWith(HANDS_BACK);
+function mayHaveHolder(tail: Tail, unavailableAt: number): boolean {
+  const { committer, ends } = tail;
+  const isFirstTime = !wasHandedBack(tail, unavailableAt);
+  const mayHaveRestarted = Date.now() - unavailableAt < RESTART_TIME;
   // A restart leaves no trace of the task that has woken a cached run.
   const isAtRest = committer.endsWith(CACHES) && !mayHaveRestarted;
-  if (ends.length === 0) return !wasHandedBack && !isAtRest;
+  if (ends.length === 0) return isFirstTime && !isAtRest;
   return ends.every(({ workflowTaskFailed: failed }) => {
     if (!failed || failed.cause === Cause.resetWorkflow) return false;
     if (failed.cause === Cause.forceCloseCommand) return true;
-    return !wasHandedBack && failed.failure?.source !== SDK_NAME;
+    return isFirstTime && failed.failure?.source !== SDK_NAME;
   });
 }

@@ -1,5 +1,5 @@
-// The queries for a run whose task this worker has. They are answered while the driver waits, because
-// then the code has seen all events, and all that it has done is on disk.
+// The queries for a run whose task this worker has. They are answered while the driver waits,
+// because then the code has seen all events, and all that it has done is on disk.
 
 export class HeldQueries {
   #isWaiting = false;

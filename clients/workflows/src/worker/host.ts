@@ -5,7 +5,7 @@ import type { Connection } from '../transport/connection.js';
 import type { TaskQueue } from '../wire/messages.js';
 import type { AnyWorkflow, Logger } from '../workflow.js';
 import type { Attempts } from './attempts.js';
-import type { Driver } from './driver.js';
+import type { HeldQueries } from './held-queries.js';
 import type { HistoryBudget } from './history-budget.js';
 import type { LateFaults } from './late-faults.js';
 import type { Permits } from './permits.js';
@@ -46,7 +46,7 @@ export interface Host {
   /** Is aborted when the grace of a stop is over. */
   readonly givenUp: AbortSignal;
   /** The driver that has a task of the run now. */
-  driverOf(runId: string): Driver | undefined;
+  driverOf(runId: string): { queries: HeldQueries; run: LoadedRun } | undefined;
   /** Makes a stop wait for the work, which must not reject. */
   track(work: Promise<unknown>): void;
 }

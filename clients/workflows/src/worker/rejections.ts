@@ -18,9 +18,9 @@ export function claimRejection(reason: unknown, promise: Promise<unknown>): bool
   if (!scope) return false;
   claimed.set(promise, scope.run);
   // A branch may fail before the function awaits it.
-  if (scope.kind === 'workflow')
+  if (scope.kind === 'workflow') {
     outside.runInAsyncScope(() => scope.run.unhandled(promise, reason));
-  else report(scope, 'a promise that nothing awaits was rejected', reason);
+  } else report(scope, 'a promise that nothing awaits was rejected', reason);
   return true;
 }
 

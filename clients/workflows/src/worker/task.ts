@@ -4,7 +4,7 @@
 import type { Ending } from '../client/handle.js';
 import { ClosedError, WorkflowStuckError } from '../errors.js';
 import { answer, failedQuery } from '../run/queries.js';
-import { HANDS_BACK } from '../run/rules.js';
+import { HANDS_BACK } from '../run/flags.js';
 import type {
   HistoryEvent,
   Query,

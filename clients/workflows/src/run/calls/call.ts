@@ -5,9 +5,7 @@ import type { Payload } from '../../wire/messages.js';
 import { unpack } from '../../wire/payloads.js';
 import type { Clock } from '../clock.js';
 import type { Commands } from '../commands.js';
-import type { Rules } from '../rules.js';
 import { currentScope } from '../scope.js';
-import type { Stop } from '../stop.js';
 import type { Timers } from '../timers.js';
 
 /** The server limits ids to 1,000 bytes. */
@@ -23,12 +21,24 @@ export interface CallPromise extends Promise<unknown> {
   markAsHandled(): void;
 }
 
+/** What a call needs of its edition. */
+export interface CallRules {
+  readonly signals: { add(wait: Call): void; timeOut(wait: Call): void };
+  /** Whether values keep their Dates, and `undefined` in lists. */
+  readonly keepsDates: boolean;
+  readonly awaitsCancelledActivities: boolean;
+  readonly sharesRetryTimers: boolean;
+  newPromise(executor: Executor): CallPromise;
+  /** What a step's `idempotencyKey` is made of. */
+  keyOf(step: Call): string;
+}
+
 /** What a call needs of its run. */
 export interface Caller {
   readonly commands: Commands;
   readonly timers: Timers;
   readonly clock: Clock;
-  readonly rules: Rules;
+  readonly rules: CallRules;
   /** Returns the call's number. */
   opened(call: Call): number;
   /** The call has stopped early. The run chooses when to reject it. */
@@ -44,10 +54,11 @@ export abstract class Call {
   abstract readonly isWork: boolean;
   isCancelled = false;
   isRejected = false;
+  error?: unknown;
   /** The option by which the code can stop it. */
   signal?: AbortSignal;
   /** What has stopped it, unless that is the cancellation of edition 1. */
-  stop?: Stop;
+  stop?: Pick<Caller, 'cancelled' | 'settled'>;
   onSettled?: () => void;
   protected cancelTimer?: () => void;
   #resolve!: (value: unknown) => void;
@@ -75,6 +86,7 @@ export abstract class Call {
 
   reject(error: unknown): void {
     this.isRejected = true;
+    this.error = error;
     this.#settle();
     this.promise.markAsHandled();
     this.#reject(error);

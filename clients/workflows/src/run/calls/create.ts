@@ -38,6 +38,7 @@ const ACTIVITY_OPTIONS = [
   'signal',
 ];
 const CHILD_OPTIONS = ['id', 'args', 'taskQueue', 'taskTimeout', 'signal'];
+const NUMBER_MAX = 30 * 365 * 86_400_000;
 const ACTIVITY_TIMEOUT = 300_000;
 /** The API's count has 32 bits, and 0 means no limit. */
 const ATTEMPTS_MAX = 2 ** 31 - 1;
@@ -62,7 +63,7 @@ export function step(
 }
 
 export function sleep(run: Run, duration: Duration | Date): Sleep {
-  return new Sleep(run, millisecondsUntil(duration, run.clock.now, 'the duration of ctx.sleep'));
+  return new Sleep(run, waitTime(run, duration, 'the duration of ctx.sleep'));
 }
 
 export function signal(run: Run, signal: Named, options: WaitOptions = {}): SignalWait {
@@ -81,8 +82,9 @@ export function selection(
   const names = Object.values(typeof signals === 'object' ? (signals ?? {}) : {}).map((it) =>
     nameOf(it, 'the name of a signal'),
   );
-  if (names.length === 0)
+  if (names.length === 0) {
     throw new TypeError("ctx.select needs signals, as in ['approve', 'reject']");
+  }
   const keys = Array.isArray(signals) ? names : Object.keys(signals);
   return new SignalWait(run, names, timeoutOf(run, options, 'ctx.select'), keys);
 }
@@ -95,9 +97,15 @@ export function condition(run: Run, holds: () => unknown, options: WaitOptions =
 function timeoutOf(run: Run, options: WaitOptions, method: string): number | undefined {
   checkOptions(options, ['timeout'], method);
   const { timeout } = options;
-  return timeout === undefined
-    ? undefined
-    : millisecondsUntil(timeout, run.clock.now, `the timeout of ${method}`);
+  return timeout === undefined ? undefined : waitTime(run, timeout, `the timeout of ${method}`);
+}
+
+/** As a duration, `ctx.now() + 500` would be more than 50 years. */
+function waitTime(run: Run, end: Duration | Date, what: string): number {
+  if (run.rules.edition === 2 && typeof end === 'number' && end > NUMBER_MAX && end < Infinity) {
+    throw new TypeError(`${what} is a number of more than 30 years; for a time, pass a Date`);
+  }
+  return millisecondsUntil(end, run.clock.now, what);
 }
 
 export function activity(

@@ -11,6 +11,8 @@ export class Calls {
   /** These three are among the open calls. */
   readonly steps = new Set<Step>();
   readonly conditions = new Set<Condition>();
+  /** How many calls the code had made when its last turn ended. */
+  countBeforeTurn = 0;
   #continuation?: Continuation;
   readonly #labels: string[] = [];
   #stacks?: Map<number, Error>;

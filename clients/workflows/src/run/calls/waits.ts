@@ -1,7 +1,12 @@
 // The calls that only wait: `ctx.sleep`, `ctx.until`, `ctx.signal` and `ctx.select`.
 
-import type { Signal } from '../signals.js';
+import type { Payload } from '../../wire/messages.js';
 import { Call, type Caller } from './call.js';
+
+export interface Signal {
+  readonly name: string;
+  readonly input: Payload[];
+}
 
 export class Sleep extends Call {
   readonly isWork = false;

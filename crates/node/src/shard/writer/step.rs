@@ -379,7 +379,7 @@ fn write_of(
 /// Lets tests see what happens when the engine panics.
 #[cfg(test)]
 fn panic_if_asked(input: &Input) {
-    if let Input::Workflow(engine::workflows::workflow::Input::Signal(request)) = input {
+    if let Input::Workflow(workflow::Input::Signal(request)) = input {
         assert!(request.signal_name != "panic", "as asked");
     }
 }
