@@ -176,8 +176,11 @@ impl Scheduled {
     }
 
     async fn describe(&self) -> Option<RecurringWork> {
-        let request =
-            DescribeRecurringWorkRequest { namespace: NAMESPACE.to_owned(), key: self.key() };
+        let request = DescribeRecurringWorkRequest {
+            namespace: NAMESPACE.to_owned(),
+            key: self.key(),
+            includes_removed: false,
+        };
         self.worker.sdk.must(self.id, &request).await?.work
     }
 
