@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use engine::Namespace;
 use engine::events::functions::Function;
@@ -81,10 +82,10 @@ pub(crate) async fn keep_cron_workflow(
     namespace: &Arc<Namespace>,
     id: &str,
 ) -> Result<(), WireError> {
-    let has_cron =
-        frontend.node.shards.read(namespace, id, None, |state: &State| state.has_cron()).await;
-    match has_cron {
-        Ok(true) => {
+    let (shards, has_cron) = (&frontend.node.shards, |state: &State| state.has_cron());
+    // A cold run has ended, so the call must not wait for its bucket.
+    match shards.read_within(namespace, id, None, Duration::ZERO, has_cron).await {
+        Ok(Some(true)) => {
             keep(frontend, namespace, vec![RecurringKey::new(RecurringKind::CronWorkflow, id)])
                 .await
         }
