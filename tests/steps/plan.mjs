@@ -148,9 +148,12 @@ const signals = {
   },
 };
 
+/** The first released SDK has no `isCancelled`, so its runs trace no listener, whichever SDK replays them. */
+const releasedRuns = new WeakSet();
+
 /** A cancelled run may refuse the wait that follows. */
 function seeListener(ctx) {
-  if (!ctx.isCancelled) see(ctx, "listens", "");
+  if (!releasedRuns.has(ctx) && !ctx.isCancelled) see(ctx, "listens", "");
 }
 
 /** One wait enters race after race, until it has won. A signal's value begins with its name. */
@@ -318,6 +321,7 @@ const kinds = { ...calls, ...signals, ...branches, ...errors, ...delays };
 
 async function run(ctx, root, value = "") {
   beginTrace(ctx);
+  if (root.released) releasedRuns.add(ctx);
   // The released SDK has no queries.
   ctx.query?.("input", () => value);
   try {

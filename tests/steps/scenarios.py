@@ -44,7 +44,7 @@ class Scenario:
         self.workflow = "plan" if released else self._dice.choices([*workflows], [*workflows.values()])[0]
         self._has_editions = "second" in workflows and not released
         self.messages = []
-        self.plan = sequence(step("first"), *self._themed())
+        self.plan = sequence(step("first"), *self._themed()) | {"released": released}
         if self._chance(0.3) and not released:
             self._send_later(QUERY)
 

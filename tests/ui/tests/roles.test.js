@@ -42,12 +42,14 @@ await fetch(`${server.http}/fn/register`, { method: 'POST', body: JSON.stringify
 const [eventId] = (await api('events', { json: JSON.stringify({ name: SECRET }) })).ids;
 let functionRunId;
 await until(async () => (functionRunId = (await api('function-runs')).runs?.[0].id));
+await api('crontabs/backups', { file: { host: 'web1', user: 'root', path: `/etc/cron.d/${SECRET}` } });
 await server.user('spare', `${shop}:read`);
 
 /// The values of placeholders, by the part of the address before them.
 const VALUES = {
   'namespaces/{namespace}': shop,
   'cron-workflows/{id}': 'leap',
+  'crontabs/{name}': 'backups',
   'schedulers/{id}': 'digest',
   'workflows/{id}/{run_id}': `order/${runId}`,
   'workflows/{id}': 'order',

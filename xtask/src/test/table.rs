@@ -174,11 +174,11 @@ pub(super) const SUITES: &[Suite] = &[
             "tests/operations ops/{keda,prometheus} crates/{client,cold,telemetry} crates/{api,node}/src/diagnosis crates/engine/src/explain",
             "crates/node/src/quotas crates/server/src/{alerts,cold_store} crates/steadfast/src/cli"]),
     suite("cron-nightly", Nightly, Test, &[LINUX, POSTGRES],
-        "tests/run pytest tests/cron -n 4 --dist worksteal -m nightly --ignore tests/cron/test_debian_cron.py")
+        "tests/run pytest tests/cron -n 4 --dist worksteal -m nightly -k 'not test_debian_cron'")
         .paths(&["tests/cron crates/{crontab,due-times} crates/engine/src/workflows/schedule crates/api/src/recurring",
             "crates/steadfast/src/{cli,config,run}/cron.rs"]),
     suite("debian-cron", Nightly, Test, &[LINUX, ROOT, DEBIAN_CRON],
-        "tests/run pytest tests/cron/test_debian_cron.py -n 3 -m nightly")
+        "tests/run pytest tests/cron -n 3 -m nightly -k test_debian_cron")
         .paths(&["tests/cron crates/{crontab,due-times}"]),
     suite("patroni", Nightly, Test, &[LINUX, POSTGRES, PATRONI, ETCD],
         "tests/run pytest tests/patroni")
