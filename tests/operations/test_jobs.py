@@ -22,9 +22,9 @@ from websockets.exceptions import ConnectionClosed, InvalidStatus
 from websockets.sync.client import connect
 from workflow_jobs import each_job_runs_once
 
-READING = set("get list search count describe queues groups logs children deduplication schedulers metrics events attend clients flow errors".split())
+READING = set("get list search count describe queues groups logs children deduplication schedulers metrics events attend clients flow errors steps".split())
 WORKING = set("take endWait complete fail postpone release awaitChildren extend recoverStalled progress log clearLogs".split())
-WORKING |= set("changeData holdBack advanceScheduler".split())
+WORKING |= set("changeData holdBack advanceScheduler beginStep saveStep".split())
 
 
 def call(server, path, body=None, namespace="default", **headers):

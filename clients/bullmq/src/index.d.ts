@@ -58,6 +58,27 @@ export function inBatches<Data = any, Result = any>(
   options: { size: number; timeoutMs?: number },
 ): (job: Job<Data, Result>) => Promise<Result>;
 
+/** A value after `JSON.stringify` and `JSON.parse`. A `Date` becomes a string. */
+export type AsJson<T> = unknown extends T
+  ? T
+  : T extends { toJSON(): infer Json }
+    ? Json
+    : T extends (...args: any[]) => unknown
+      ? undefined
+      : T extends ReadonlyMap<any, any> | ReadonlySet<any>
+        ? {}
+        : T extends object
+          ? { [Key in keyof T]: AsJson<T[Key]> }
+          : T;
+
+/**
+ * Runs `run` and stores its result with the job. A later attempt gets that result, and does not call `run`.
+ *
+ * `job` is the one that the processor has got, from BullMQ 5, BullMQ 6 or Bull. `name` must be unique in the attempt. A step that is
+ * interrupted runs again, with the same `idempotencyKey`.
+ */
+export function step<T>(job: { id?: string | number }, name: string, run: (context: { idempotencyKey: string }) => T): Promise<AsJson<Awaited<T>>>;
+
 /** When a job has completed, the server starts or signals a workflow. */
 export interface Then {
   workflowId: string;

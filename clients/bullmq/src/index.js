@@ -9,6 +9,7 @@ const { isDefault, preload, refusesRedis, watchRedis } = require('./preload');
 const { silenceWhileUnused } = require('./redis/guard');
 const { noteQueue } = require('./redis/keys');
 const { handDown, inherited } = require('./sandbox');
+const { step } = require('./steps/step');
 
 /** `isForAll` says whether the factory that this returns is BullMQ's default. Only then do sandboxes get the same. */
 function factoryOf(settings, isForAll) {
@@ -51,4 +52,4 @@ function register(options) {
   if (options && 'bundled' in options) adaptBundled(options.bundled);
 }
 
-module.exports = { inBatches, register, steadfast };
+module.exports = { inBatches, register, steadfast, step };

@@ -10,6 +10,8 @@ const { asBullMq, isAway } = require('./errors');
 const { Getters } = require('./getters');
 const { HandOver, elapsed } = require('./hand-over');
 const { seekWorker } = require('./preload');
+const { Attempt, attemptWith } = require('./steps/attempt');
+const { serveWorker } = require('./steps/sandbox');
 
 const WAIT_MAX_MS = 60_000;
 /** For so long after its last job, a wait of a worker takes a job without asking it. */
@@ -73,6 +75,8 @@ class WorkerBackend extends Getters {
   #worker;
   #lacksWorker = false;
   #checksStalls = false;
+  /** The attempts that have steps. */
+  attempts = new Map();
 
   /** `caller` has called the factory. It is the `Worker`, unless the program has wrapped the factory. */
   serve(caller) {
@@ -80,6 +84,13 @@ class WorkerBackend extends Getters {
     if (this.#lacksWorker) return seekWorker(this);
     this.#worker = caller;
     this.#handOver.guard(caller);
+    // Its constructor has not made its sandboxes yet.
+    void Promise.resolve(caller).then(serveWorker);
+  }
+
+  /** For the first step of a job. A job without a token has not come from a worker. */
+  openAttempt({ id, processedOn }, token, discard) {
+    return token && new Attempt(this, { id: text(id), token: text(token), startedAt: processedOn }, discard);
   }
 
   #take(token, worker = this.options.name) {
@@ -203,7 +214,8 @@ class WorkerBackend extends Getters {
   /** A call that ends a lock. `more` is a name and JSON. */
   #report(operation, command, id, token, fields, ...more) {
     Object.assign(fields, { id: text(id), token: token === ANY_TOKEN ? undefined : text(token ?? '') });
-    return this.call(operation, more.length > 0 ? withJson(fields, ...more) : fields).catch(asBullMq(command, { id }));
+    const send = () => this.call(operation, more.length > 0 ? withJson(fields, ...more) : fields).catch(asBullMq(command, { id }));
+    return attemptWith(this, fields)?.end().then(send) ?? send();
   }
 
   #end(keep, token, fetchNext) {
@@ -240,7 +252,10 @@ class WorkerBackend extends Getters {
 
   async moveToWaitingChildren(id, token, { child } = {}) {
     const fields = { child: child && { queue: queueOf(child.queue), id: text(child.id) } };
-    return (await this.#report('awaitChildren', 'moveToWaitingChildren', id, token, fields)).count > 0;
+    const attempt = attemptWith(this, { id: text(id), token });
+    const waits = (await this.#report('awaitChildren', 'moveToWaitingChildren', id, token, fields)).count > 0;
+    if (!waits) attempt?.resume();
+    return waits;
   }
 
   async moveJobFromActiveToWait(id, token = ANY_TOKEN) {

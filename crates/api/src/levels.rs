@@ -27,6 +27,7 @@ type Capability = (u32, &'static str);
 
 const STREAMS: Capability = (level::STREAMS, "streams");
 const CONTINUATIONS: Capability = (level::FAILED_WORK, "continuations from a failed step");
+const JOB_STEPS: Capability = (level::DURABLE_JOBS, "steps in jobs");
 const PAUSED_FUNCTIONS: Capability = (level::BULK, "paused functions");
 
 /// The note of a level, if the store still lacks it.
@@ -142,6 +143,7 @@ fn of_rerun(rerun: &own::RerunFunctionRequest) -> Option<Capability> {
 fn of_bulk_action(action: &own::BulkAction) -> Option<Capability> {
     (action.from_failed_step || action.verb() == own::bulk_action::Verb::Continue)
         .then_some(CONTINUATIONS)
+        .max(action.start_over.then_some(JOB_STEPS))
 }
 
 fn of_jobs(batch: &Batch) -> Option<Capability> {
@@ -167,6 +169,8 @@ fn of_job_operation(asked: &Operation) -> Option<Capability> {
         operation::Kind::Configure(it) => {
             it.set.as_ref()?.timeout_ms.map(|_| (level::FAILED_WORK, "timeouts of job queues"))
         }
+        operation::Kind::BeginStep(_) | operation::Kind::SaveStep(_) => Some(JOB_STEPS),
+        operation::Kind::Retry(it) => it.start_over.then_some(JOB_STEPS),
         operation::Kind::StageFlow(_) => Some(FLOWS),
         operation::Kind::Add(job) => job.history.as_ref().map(|_| FLOWS),
         operation::Kind::AddMany(many) => {

@@ -3,9 +3,9 @@
 use proto::steadfast::api::v1::{ChangeJobsRequest, ReadJobsRequest};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    Batch, Children, Clients, Errors, FlowId, FlowState, Get, Groups, Job, Jobs, List,
-    ListChildren, ListErrors, ListGroups, ListLogs, ListPage, ListSchedulers, Logs, Nothing,
-    Operation, Outcome, Queue, Queues, Refusal, Schedulers, Search, outcome,
+    Batch, Children, Clients, Errors, FlowId, FlowState, Get, Groups, Job, JobStep, Jobs, List,
+    ListChildren, ListErrors, ListGroups, ListLogs, ListPage, ListSchedulers, ListSteps, Logs,
+    Nothing, Operation, Outcome, Queue, Queues, Refusal, Schedulers, Search, Steps, outcome,
 };
 
 use crate::typed::{Caller, call};
@@ -60,6 +60,7 @@ impl<'a, C: JobCaller> JobQueue<'a, C> {
         queues(page: ListPage) -> Queues { Kind::Queues(page) => Queues }
         groups(list: ListGroups) -> Groups { Kind::Groups(list) => Groups }
         logs(list: ListLogs) -> Logs { Kind::Logs(list) => Logs }
+        steps(list: ListSteps) -> Steps { Kind::Steps(list) => Steps }
         children(list: ListChildren) -> Children { Kind::Children(list) => Children }
         schedulers(list: ListSchedulers) -> Schedulers { Kind::Schedulers(list) => Schedulers }
         errors(list: ListErrors) -> Errors { Kind::Errors(list) => Errors }
@@ -69,6 +70,18 @@ impl<'a, C: JobCaller> JobQueue<'a, C> {
     /// `None` if the queue has no such job. A brief job lacks its large parts.
     pub async fn job(&self, id: &str, is_brief: bool) -> Result<Option<Job>, C::JobError> {
         Ok(self.get(Get { ids: vec![id.to_owned()], is_brief }).await?.jobs.pop())
+    }
+
+    /// The finished steps of a job, in the order in which they have ended.
+    pub async fn all_steps(&self, job: &Job) -> Result<Vec<JobStep>, C::JobError> {
+        let mut steps = Vec::new();
+        let mut list = job.steps.map(|_| ListSteps { id: job.id.clone(), ..ListSteps::default() });
+        while let Some(asked) = list {
+            let page = self.steps(asked.clone()).await?;
+            steps.extend(page.steps);
+            list = page.cursor.map(|cursor| ListSteps { cursor: Some(cursor), ..asked });
+        }
+        Ok(steps)
     }
 
     /// Sends any operation that only reads.

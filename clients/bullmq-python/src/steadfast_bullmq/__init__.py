@@ -9,8 +9,9 @@ from ._destination import destination
 from ._errors import RefusedError, UnreachableError, UnsupportedError
 from ._link import ApiKey
 from ._plug import plug_in
+from ._steps import StepContext, step
 
-__all__ = ["RefusedError", "SteadfastBackend", "UnreachableError", "UnsupportedError", "register"]
+__all__ = ["RefusedError", "SteadfastBackend", "StepContext", "UnreachableError", "UnsupportedError", "register", "step"]
 
 
 def register(

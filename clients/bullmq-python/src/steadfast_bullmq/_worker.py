@@ -28,6 +28,7 @@ from ._convert import (
 from ._errors import RefusedError, UnreachableError
 from ._getters import Getters
 from ._hand_over import HandOver, Held, keep_locks_while_closing, next_token
+from ._steps import Attempt
 
 WAIT_MAX_MS = 60_000
 LOCK_MS = 30_000
@@ -63,6 +64,8 @@ class WorkerBackend(Getters):
         super().__init__(caller, name, options)
         self._lock_ms = whole(options.get("lockDuration")) or LOCK_MS
         self._hand_over = HandOver(caller, self.queue, self._lock_ms)
+        # Those that have steps, by the id of the job and the token.
+        self._attempts: dict[tuple[str, str], Attempt] = {}
 
     def serve(self, worker: Worker) -> None:
         self._hand_over.guard(worker)
@@ -70,6 +73,10 @@ class WorkerBackend(Getters):
         self.caller.emit = worker.emit
         self.caller.introduce(self.queue, self.options.get("name"), is_worker=True)
         self.caller.server.workers.add(self.caller)
+
+    def open_attempt(self, job: Job) -> Attempt:
+        self._attempts[text(job.id), job.token] = attempt = Attempt(self.call, job)
+        return attempt
 
     @property
     def minimumBlockTimeout(self) -> float:
@@ -159,6 +166,8 @@ class WorkerBackend(Getters):
 
     async def _report(self, operation: str, command: str, job_id: str, token: str, args: Json, fetch_next: bool = False) -> Json:
         """A call that ends a lock. Its outcome gets the next job in `result`, as BullMQ wants it."""
+        if attempt := self._attempts.pop((text(job_id), token), None):
+            await attempt.end(self._lock_ms / 2000)
         lock = fields(token=None if token == ANY_TOKEN else text(token or ""), next=self._take_args(token) if fetch_next else None)
         asked_at = time.monotonic()
         outcome = await self._change(operation, command, job_id, args | lock)
@@ -204,7 +213,12 @@ class WorkerBackend(Getters):
     async def moveToWaitingChildren(self, job_id: str, token: str, opts: Json | None) -> bool:
         child = (opts or {}).get("child")
         args = {"child": {"queue": queue_of(child["queue"]), "id": text(child["id"])}} if child else {}
-        return bool((await self._report("awaitChildren", "moveToWaitingChildren", job_id, token, args))["count"])
+        attempt = self._attempts.get((text(job_id), token))
+        waits = bool((await self._report("awaitChildren", "moveToWaitingChildren", job_id, token, args))["count"])
+        if attempt and not waits:
+            self._attempts[text(job_id), token] = attempt
+            attempt.has_ended = False
+        return waits
 
     async def extendLocks(self, job_ids: list[str], tokens: list[str], duration: int) -> list[str]:
         locks = [{"id": text(job_id), "token": text(token)} for job_id, token in zip(job_ids, tokens, strict=True)]

@@ -1,7 +1,8 @@
 'use strict';
 // The locks of Bull's jobs, and the reports that end an attempt.
-const { override } = require('../adapter');
+const { adapts, override } = require('../adapter');
 const { keepOf, metricsMinutesOf, text, whole, withJson } = require('../convert');
+const { OPEN_ATTEMPT } = require('../steps/of-job');
 const { asBull, onRefusal } = require('./convert');
 const { sessionOf } = require('./session');
 
@@ -71,6 +72,10 @@ async function moveToDelayed(queue, jobId, timestamp, ignoresLock) {
 
 /** @param {import('./index').Bull} bull */
 function adaptAttempts({ Job, scripts, backoffs }) {
+  Job.prototype[OPEN_ATTEMPT] = function () {
+    const session = adapts() ? sessionOf(this.queue) : undefined;
+    return session?.reporter.openAttempt(this, session.locks.tokenOf(text(this.id)), () => this.discard());
+  };
   override(scripts, () => ({
     moveToCompleted,
     moveToDelayed,

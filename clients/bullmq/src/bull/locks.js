@@ -20,6 +20,7 @@ const isLockId = (deduplicationId) => deduplicationId.startsWith(MANUAL);
 class Locks {
   #queue;
   #call;
+  #attemptOf;
   /** @type {Map<string, string>} By the ids of the jobs, unless it is the token of the queue. */
   #tokens = new Map();
   /** @type {Set<string>} The latest jobs that have ended with `ignoreLock`. Redis keeps their locks, so programs release them. */
@@ -29,8 +30,10 @@ class Locks {
   /**
    * @param {any} queue
    * @param {(operation: string, args: object | string) => Promise<any>} call
+   * @param {(lock: { id: string, token: string }) => { end(): Promise<void> } | undefined} attemptOf For a job with steps.
    */
-  constructor(queue, call) {
+  constructor(queue, call, attemptOf) {
+    this.#attemptOf = attemptOf;
     this.#queue = queue;
     this.#call = call;
   }
@@ -44,7 +47,7 @@ class Locks {
   }
 
   /** @param {string} id */
-  #tokenOf(id) {
+  tokenOf(id) {
     return this.#tokens.get(id) ?? this.#queue.token;
   }
 
@@ -55,7 +58,9 @@ class Locks {
    * @param {(token?: string) => Promise<any>} report
    */
   async end(id, ignoresLock, report) {
-    const token = this.#tokenOf(id);
+    const token = this.tokenOf(id);
+    const attempt = this.#attemptOf({ id, token });
+    if (attempt) await attempt.end();
     let isOver = true;
     try {
       const outcome = await report(ignoresLock ? undefined : token);
@@ -125,7 +130,7 @@ class Locks {
    * @param {number} durationMs
    */
   async #extendActive(id, durationMs) {
-    const lost = await this.#call('extend', { locks: [{ id, token: this.#tokenOf(id) }], lockMs: whole(durationMs) });
+    const lost = await this.#call('extend', { locks: [{ id, token: this.tokenOf(id) }], lockMs: whole(durationMs) });
     return lost.ids.length === 0;
   }
 

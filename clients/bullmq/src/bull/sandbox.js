@@ -1,5 +1,6 @@
 'use strict';
 // Gives Bull's sandboxed processors the settings of their worker, so that their own queues use the same server.
+const { servePool } = require('../steps/sandbox');
 
 /** @type {WeakSet<object>} Queues can share a pool. */
 const served = new WeakSet();
@@ -28,8 +29,10 @@ function takeBack() {
  * @param {{ execArgv: string[], env: NodeJS.ProcessEnv } | undefined} forkOptions As BullMQ would get them.
  */
 function serveSandboxes(pool, forkOptions) {
-  if (!pool || !forkOptions || served.has(pool)) return;
+  if (!pool || served.has(pool)) return;
   served.add(pool);
+  servePool(pool, (job) => job);
+  if (!forkOptions) return;
   const retain = pool.retain.bind(pool);
   pool.retain = (/** @type {string} */ file) => {
     if (pool.getFree(file).length > 0) return retain(file);

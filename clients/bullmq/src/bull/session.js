@@ -5,6 +5,7 @@ const { BULL_EVENTS_AGE_MS } = require('../convert');
 const { closed, isAway } = require('../errors');
 const { noteQueueOfBull } = require('../redis/keys');
 const { standIn } = require('../redis/stand-in');
+const { attemptWith } = require('../steps/attempt');
 const { Events, emitSafely } = require('./events');
 const { Locks } = require('./locks');
 const { Order } = require('./order');
@@ -37,7 +38,7 @@ class Session {
     // Bull's loop waits for this status before it starts. Its calls wait for the server themselves.
     this.bclient = Object.defineProperty(standIn(this.backend), 'status', { get: () => (this.backend.closing ? 'end' : 'ready') });
     this.events = new Events(queue, this.backend, () => this.#open({ blocking: true }));
-    this.locks = new Locks(queue, (operation, args) => this.reporter.call(operation, args));
+    this.locks = new Locks(queue, (operation, args) => this.reporter.call(operation, args), (lock) => attemptWith(this.reporter, lock));
   }
 
   /** @param {Parameters<typeof openBackend>[3]} role */

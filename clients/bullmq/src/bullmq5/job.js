@@ -1,6 +1,7 @@
 'use strict';
 // Reads and changes single jobs.
-const { override } = require('../adapter');
+const { adapts, override } = require('../adapter');
+const { OPEN_ATTEMPT } = require('../steps/of-job');
 const { backendOf, delegate, itsQueue } = require('./links');
 const { rawOf } = require('./shapes');
 
@@ -48,6 +49,9 @@ function adaptChildren({ Job, Scripts }) {
 function adaptJob(library) {
   const { Job, Scripts } = library;
   adaptChildren(library);
+  Job.prototype[OPEN_ATTEMPT] = function () {
+    return adapts() ? backendOf(this.queue).openAttempt(this, this.token) : undefined;
+  };
   for (const name of SAME) delegate(Scripts.prototype, itsQueue, { [name]: (backend, ...args) => backend[name](...args) });
   delegate(Scripts.prototype, itsQueue, {
     reprocessJob: (backend, ...args) => backend.retryFinishedJob(...args),

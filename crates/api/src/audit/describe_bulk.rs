@@ -20,6 +20,7 @@ pub(super) fn describe_bulk(
     let filter = action.filter.clone().unwrap_or_default();
     to.detail.flag(&verb_word(action.verb()), true).text("state", &selected_states(&action));
     to.detail.flag("forced", action.force).flag("from the failed step", action.from_failed_step);
+    to.detail.flag("starting over", action.start_over);
     if let Some(total) = snapshot.and_then(|snapshot| snapshot.total) {
         to.detail.value("count", total);
     }

@@ -60,6 +60,7 @@ fn name_and_id(kind: &Kind) -> Option<(&'static str, Option<&String>)> {
         Kind::ChangeDelay(job) => ("changeDelay", Some(&job.id)),
         Kind::ChangePriority(job) => ("changePriority", Some(&job.id)),
         Kind::ChangeData(job) => ("changeData", Some(&job.id)),
+        Kind::Retry(job) if job.start_over => ("startOver", Some(&job.id)),
         Kind::Retry(job) => ("retry", Some(&job.id)),
         Kind::Remove(job) => ("remove", Some(&job.id)),
         Kind::RemoveChildren(job) => ("removeChildren", Some(&job.id)),

@@ -157,7 +157,12 @@ impl Selection {
         let operation = |(number, target): (u64, &Target)| {
             let id = target.id.clone();
             let kind = match self.action.verb() {
-                Verb::Retry => Kind::Retry(Retry { id, state, ..Retry::default() }),
+                Verb::Retry => Kind::Retry(Retry {
+                    id,
+                    state,
+                    start_over: self.action.start_over,
+                    ..Retry::default()
+                }),
                 Verb::Promote => Kind::Promote(JobId { id }),
                 // The preview has not shown the children.
                 _ => Kind::Remove(Remove { id, keep_children: true, in_steps: true }),

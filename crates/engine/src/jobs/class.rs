@@ -30,10 +30,12 @@ impl Class {
             Take(take) if take.wait_ms > 0 => Self::Poll,
             Take(_) | EndWait(_) | Complete(_) | Fail(_) | Postpone(_) | Release(_) | AwaitChildren(_)
             | Extend(_) | RecoverStalled(_) | Progress(_) | Log(_) | ClearLogs(_) | ChangeData(_)
-            | HoldBack(_) | AdvanceScheduler(_) | EndDeduplication(_) => Self::Process,
+            | HoldBack(_) | AdvanceScheduler(_) | EndDeduplication(_) | BeginStep(_)
+            | SaveStep(_) => Self::Process,
             Events(_) | Attend(_) | Clients(_) => Self::Watch,
             Get(_) | List(_) | Search(_) | Count(_) | Describe(_) | Queues(_) | Groups(_) | Logs(_)
-            | Children(_) | Deduplication(_) | Schedulers(_) | Metrics(_) | Flow(_) | Errors(_) => Self::Read,
+            | Children(_) | Deduplication(_) | Schedulers(_) | Metrics(_) | Flow(_) | Errors(_)
+            | Steps(_) => Self::Read,
         }
     }
 }

@@ -80,6 +80,7 @@ impl OpenJob {
     pub(super) fn is_simple(&self) -> bool {
         self.state() == JobState::Completed
             && self.stored.end_line == 0
+            && self.steps.is_none()
             && self.stored.large_size() == 0
             && self.children.is_none()
             && self.child_state() != Some(ChildState::Pending)
@@ -402,6 +403,7 @@ impl Transaction<'_> {
                 self.remove(keys.log(job.number).number(line).done());
             }
         }
+        self.delete_job_steps(job)?;
         if job.children.is_some() {
             self.remove_all(keys.children(job.number).done())?;
         }

@@ -121,6 +121,11 @@ impl Keys {
         self.of(3).number(job)
     }
 
+    /// By number from 0: a `JobStep`.
+    pub(super) fn job_steps(self, job: u64) -> Key {
+        self.of(23).number(job)
+    }
+
     /// By state, and the numbers of the child's queue and of the child: a `Child`. For a child in another set, 0 and the id
     /// of that set come before the numbers.
     pub(super) fn children(self, job: u64) -> Key {

@@ -41,6 +41,10 @@ pub enum Refusal {
     Overlaps(String),
     #[error("the group {0} is full")]
     GroupFull(String),
+    #[error("the step {0:?} has another result already")]
+    StepExists(String),
+    #[error("a job may have {0} steps")]
+    TooManySteps(usize),
     #[error("the queue has active jobs")]
     ActiveJobs,
     #[error("the session has confirmed this operation, so its outcome is gone")]
@@ -65,7 +69,8 @@ impl Refusal {
     fn code(&self) -> &'static str {
         match self {
             Self::Invalid(_) | Self::Confirmed => "invalid",
-            Self::TooLarge { .. } => "too-large",
+            Self::TooLarge { .. } | Self::TooManySteps(_) => "too-large",
+            Self::StepExists(_) => "step-exists",
             Self::JobNotFound(_) => "job-not-found",
             Self::LockLost(_) => "lock-lost",
             Self::LockMismatch(_) => "lock-mismatch",

@@ -20,11 +20,17 @@ const LIFETIME_MS: i64 = 60 * 60 * 1000;
 const RECEIPTS_BYTES: usize = 4 << 20;
 
 /// Whether an operation needs a receipt. The lock of a job says who has taken it, and a lock may be extended or checked twice.
+/// The row of a step is its own receipt.
 pub(super) fn needs_receipt(kind: &Kind) -> bool {
     matches!(Class::of(kind), Class::Change | Class::Process)
         && !matches!(
             kind,
-            Kind::Take(_) | Kind::Extend(_) | Kind::EndWait(_) | Kind::RecoverStalled(_)
+            Kind::Take(_)
+                | Kind::Extend(_)
+                | Kind::EndWait(_)
+                | Kind::RecoverStalled(_)
+                | Kind::BeginStep(_)
+                | Kind::SaveStep(_)
         )
 }
 

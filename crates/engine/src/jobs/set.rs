@@ -424,9 +424,10 @@ impl State {
         act: impl FnOnce(&mut Transaction<'_>) -> Decided<T>,
     ) -> Decided<(T, Writes)> {
         let time = self.times(batch, round.now);
+        let origin = (self.driver.run_id, self.driver.created);
         let attempt = self.driver.attempt(|rows| {
             let mut transaction = Transaction::new(rows, time, round.now, batch, operation);
-            transaction.taken_bytes = self.taken_bytes;
+            (transaction.taken_bytes, transaction.origin) = (self.taken_bytes, origin);
             let result = act(&mut transaction)?;
             transaction.schedule_trims()?;
             Ok((result, transaction.next_expiry, transaction.has_posted, transaction.finish()))

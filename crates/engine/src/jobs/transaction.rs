@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 use proto::steadfast::jobs::v1::{Batch, Event, JobState, Operation};
+use uuid::Uuid;
 
 use super::keys;
 use super::keys::Keys;
@@ -16,6 +17,7 @@ use crate::owned_rows::cache::{Missing, Rows};
 use crate::values::downtime::Downtime;
 use crate::values::formats::queue_set::{EventId, QueueHead, SetHead};
 use crate::values::ids::Now;
+use crate::values::time::Timestamp;
 
 /// One operation takes no further job when it has this many bytes. A node with little memory lowers it.
 pub const TAKEN_BYTES: usize = 2 << 20;
@@ -87,6 +89,8 @@ pub(super) struct Transaction<'t> {
     pub(super) only_peeks: bool,
     /// See [`TAKEN_BYTES`].
     pub(super) taken_bytes: usize,
+    /// The run id of the set, and when it was created.
+    pub(super) origin: (Uuid, Timestamp),
     /// When an operation that has found nothing may find something, although nobody changes its queue.
     pub(super) again_at: Option<i64>,
     /// Set if the next expiry of the set may have changed.
@@ -115,6 +119,7 @@ impl<'t> Transaction<'t> {
             is_answer_full: false,
             only_peeks: false,
             taken_bytes: TAKEN_BYTES,
+            origin: (Uuid::nil(), Timestamp(0)),
             again_at: None,
             next_expiry: None,
             has_posted: false,

@@ -62,6 +62,12 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
         Kind::ChangeData(change) => check.json("the data", &change.data),
         Kind::Progress(progress) => check.json("the progress", &progress.progress),
         Kind::Log(log) => size("the line", log.line.len(), check.json_max),
+        Kind::BeginStep(begin) => name("token", &begin.token).and(name("name", &begin.name)),
+        Kind::SaveStep(save) => {
+            name("token", &save.token).and(name("name", &save.name))?;
+            holds(!save.is_void || save.result.is_none(), "`isVoid` excludes a `result`")?;
+            check.json("the result of the step", &save.result)
+        }
         Kind::Retry(api::Retry { state, .. }) | Kind::RetryAll(api::RetryAll { state, .. }) => {
             let states = [JobState::Unspecified, JobState::Completed, JobState::Failed];
             holds(states.map(i32::from).contains(state), "`state` must be completed or failed")

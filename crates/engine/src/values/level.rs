@@ -22,9 +22,11 @@ pub const RECURRING: u32 = 9;
 pub const ANY_IDS: u32 = 10;
 /// Continues workflows and function runs from their failed steps, and obeys the timeouts of job queues and `startWithinMs`.
 pub const FAILED_WORK: u32 = 11;
+/// The steps of jobs, and the receipts for the outbox of an application.
+pub const DURABLE_JOBS: u32 = 12;
 
 /// The level of this version.
-pub const OWN: u32 = FAILED_WORK;
+pub const OWN: u32 = DURABLE_JOBS;
 
 /// The number of this version, for messages.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -33,12 +33,19 @@ Examples:
   steadfast job add emails welcome '{\"to\": \"ada@example.com\"}' --attempts 3
   steadfast job add reports monthly -f report.json --delay '10 min'")]
     Add(AddJob),
-    /// Let failed jobs run again.
+    /// Let failed jobs run again. They keep the results of their finished steps.
     #[command(after_help = "\
 Examples:
   steadfast job retry emails 7 8
   steadfast job retry emails --error timeout --after yesterday --dry-run")]
-    Retry(ChosenJobs),
+    Retry {
+        #[command(flatten)]
+        chosen: ChosenJobs,
+
+        /// Run the finished steps again, too, with new idempotency keys.
+        #[arg(long)]
+        start_over: bool,
+    },
     /// Let delayed jobs run now.
     Promote(ChosenJobs),
     /// Fail an active job for good. Its worker loses the lock.

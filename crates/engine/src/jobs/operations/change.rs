@@ -87,6 +87,9 @@ impl Transaction<'_> {
         if retry.reset_attempts_started {
             job.attempts_started = 0;
         }
+        if retry.start_over {
+            self.start_over(&mut job);
+        }
         let side = Side::of_lifo(job.lifo && job.priority == 0);
         self.await_again(&mut job, ChildChange::Retried)?;
         self.run_again(&mut job, side)

@@ -9,6 +9,7 @@ mod events;
 mod expiry;
 mod flow;
 mod history;
+mod job_steps;
 mod log;
 mod many;
 mod namesakes;
@@ -100,6 +101,8 @@ impl Transaction<'_> {
             Kind::Log(log) => {
                 self.log(log).map(|count| Out::Counted(Counted { count, cursor: None }))
             }
+            Kind::BeginStep(begin) => self.begin_job_step(begin).map(Out::BegunStep),
+            Kind::SaveStep(save) => self.save_job_step(save).map(done),
             Kind::ClearLogs(clear) => self.clear_logs(clear).map(done),
             Kind::EndDeduplication(end) => self.end_deduplication(end).map(changed),
             _ => Err(Refusal::invalid("this operation is no transaction").into()),

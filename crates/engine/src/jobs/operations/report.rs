@@ -204,7 +204,7 @@ impl Transaction<'_> {
         Ok(is_pending)
     }
 
-    fn check_lock(&self, job: &OpenJob, token: Option<&str>) -> Result<(), Refusal> {
+    pub(super) fn check_lock(&self, job: &OpenJob, token: Option<&str>) -> Result<(), Refusal> {
         match (token, self.valid_lock(job)) {
             (None, _) => job.expect(JobState::Active),
             (Some(token), Some(lock)) if lock.token == token => Ok(()),

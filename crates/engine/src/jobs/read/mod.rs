@@ -140,6 +140,7 @@ impl<'r> Reader<'r> {
             Some(Kind::Count(count)) => self.count(&head, count).map(Out::Counted),
             Some(Kind::Groups(list)) => self.groups(&head, list).map(Out::Groups),
             Some(Kind::Logs(list)) => self.logs(keys, list).map(Out::Logs),
+            Some(Kind::Steps(list)) => self.steps(keys, list).map(Out::Steps),
             Some(Kind::Children(list)) => self.children(keys, list).map(Out::Children),
             Some(Kind::Schedulers(list)) => self.schedulers(keys, list).map(Out::Schedulers),
             Some(Kind::Deduplication(id)) => {
@@ -417,6 +418,15 @@ impl<'r> Reader<'r> {
             count: end_line - first_line,
             removed: (first_line > 0).then_some(first_line),
         })
+    }
+
+    fn steps(&mut self, keys: Keys, list: &api::ListSteps) -> Read<api::Steps> {
+        let (number, _) = self.stored(keys, &list.id)?;
+        let (limit, cursor) = (limit(list.limit, LIMIT.1), list.cursor.as_deref());
+        let paging = Paging { limit, cursor, ..Paging::default() };
+        let page = self.page(keys.job_steps(number).range(), paging)?;
+        let steps = page.rows.iter().map(|(_, value)| decode(value.clone()));
+        Ok(api::Steps { steps: steps.collect::<Result<_, _>>()?, cursor: page.cursor })
     }
 
     fn children(&mut self, keys: Keys, list: &api::ListChildren) -> Read<api::Children> {

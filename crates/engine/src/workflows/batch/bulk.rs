@@ -52,6 +52,9 @@ pub fn normalized(given: Option<BulkAction>, limits: &Limits) -> Result<BulkActi
         verb if action.force && verb != Verb::Replay => {
             Err(Rejection::invalid("only a replay or a continuation can be forced"))
         }
+        verb if action.start_over && verb != Verb::Retry => {
+            Err(Rejection::invalid("only a retry can start over"))
+        }
         verb if action.from_failed_step
             && (verb != Verb::Replay || !action.from_step.is_empty()) =>
         {

@@ -54,20 +54,21 @@ pub(super) async fn add(context: &Context<'_>, asked: &AddJob) -> Result<()> {
 
 pub(super) async fn chosen(
     context: &Context<'_>,
-    verb: Verb,
+    action: BulkAction,
     ChosenJobs { jobs, ids, states }: &ChosenJobs,
 ) -> Result<ExitCode> {
+    let (verb, start_over) = (action.verb(), action.start_over);
     if verb == Verb::Remove && ids.is_empty() && states.is_empty() {
         return Err(user_error!("name the jobs, or their states, such as --state failed"));
     }
     // Only an action on many can filter, be tried, and record a reason.
     let is_filtered = !states.is_empty() || jobs.filter != Filter::default();
     if ids.is_empty() || is_filtered || jobs.many.dry_run || jobs.many.reason.is_some() {
-        return matching(context, verb, jobs, states, ids).await;
+        return matching(context, action, jobs, states, ids).await;
     }
     existing(context, &jobs.queue).await?;
     let operation = |id: &String| match (verb, id.clone()) {
-        (Verb::Retry, id) => Kind::Retry(Retry { id, ..Retry::default() }),
+        (Verb::Retry, id) => Kind::Retry(Retry { id, start_over, ..Retry::default() }),
         (Verb::Promote, id) => Kind::Promote(JobId { id }),
         (_, id) => Kind::Remove(Remove { id, ..Remove::default() }),
     };
@@ -94,19 +95,18 @@ fn found(id: &str, outcome: outcome::Kind) -> Result<()> {
 
 pub(super) async fn matching(
     context: &Context<'_>,
-    verb: Verb,
+    action: BulkAction,
     MatchingJobs { queue, filter, many }: &MatchingJobs,
     states: &[State],
     ids: &[String],
 ) -> Result<ExitCode> {
     existing(context, queue).await?;
     let action = BulkAction {
-        verb: verb.into(),
         job_queue: queue.clone(),
         job_states: states_of(states).into_iter().map(i32::from).collect(),
         filter: Some(work_filter(filter)),
         ids: ids.to_vec(),
-        ..BulkAction::default()
+        ..action
     };
     many::act(context, action, many, &format!("of the queue {queue}")).await
 }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use proto::steadfast::api::v1::SearchProgress;
-use proto::steadfast::jobs::v1::{self as api, Job, JobState, ListLogs, Search};
+use proto::steadfast::jobs::v1::{self as api, Job, JobState, JobStep, ListLogs, Search};
 
 use super::calls::{InQueue, existing, one_or_all, states_of};
 use crate::cli::context::Context;
@@ -144,9 +144,24 @@ pub(super) async fn show(context: &Context<'_>, queue: &str, id: &str) -> Result
         return Err(user_error!("the job queue {queue} has no job {id}{hint}"));
     };
     let log = log(context, queue, id).await?;
-    let text = text(context, queue, &job, &log);
+    let steps = context.job_queue(queue).all_steps(&job).await?;
+    let text = text(context, queue, &job, &steps, &log);
     let job = InQueue(queue.to_owned(), job).json(context);
-    context.answer(&json::extended(&job, &object! { "log": log }), &text)
+    let steps = Vec::from_iter(steps.iter().map(step_json));
+    context.answer(&json::extended(&job, &object! { "steps": steps, "log": log }), &text)
+}
+
+fn step_json(step: &JobStep) -> Json {
+    object! {
+        "name": step.name, "result": value(&step.result), "attempt": step.attempt,
+        "finishedAt": rfc_3339(of_millis(Some(step.finished_at))),
+    }
+}
+
+fn step_line(step: &JobStep) -> String {
+    let name = step.name.replace(char::is_control, " ");
+    let result = json::in_one_line(&text::cut(text_of(&step.result), 200));
+    format!("{name} (attempt {}) {result}", step.attempt).trim_end().to_owned()
 }
 
 async fn log(context: &Context<'_>, queue: &str, id: &str) -> Result<Vec<String>> {
@@ -162,7 +177,13 @@ async fn log(context: &Context<'_>, queue: &str, id: &str) -> Result<Vec<String>
     }
 }
 
-fn text(context: &Context<'_>, queue: &str, job: &Job, log: &[String]) -> String {
+fn text(
+    context: &Context<'_>,
+    queue: &str,
+    job: &Job,
+    steps: &[JobStep],
+    log: &[String],
+) -> String {
     let time = |time| context.time(of_millis(time));
     let indented = |value| json::indented(text_of(value));
     let parent = job.parent.as_ref().map(|it| format!("{} in {}", it.id, it.queue));
@@ -190,6 +211,7 @@ fn text(context: &Context<'_>, queue: &str, job: &Job, log: &[String]) -> String
         ("Ended", time(job.finished_at)),
         ("Worker", job.worker().to_owned()),
         ("Data", indented(&job.data)),
+        ("Steps", Vec::from_iter(steps.iter().map(step_line)).join("\n")),
         ("Progress", indented(&job.progress)),
         ("Result", indented(&job.result)),
         ("Error", job.error().to_owned()),

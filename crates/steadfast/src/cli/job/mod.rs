@@ -9,6 +9,7 @@ mod queues;
 
 use std::process::ExitCode;
 
+use proto::steadfast::api::v1::BulkAction;
 use proto::steadfast::api::v1::bulk_action::Verb;
 
 pub(super) use self::calls::state_of_job;
@@ -17,22 +18,30 @@ use super::error::Result;
 use crate::config::job_command::{JobCommand, State};
 
 pub(super) async fn job(context: &Context<'_>, asked: &JobCommand) -> Result<ExitCode> {
+    let action = |verb: Verb| BulkAction { verb: verb.into(), ..BulkAction::default() };
     match asked {
         JobCommand::Queues => queues::queues(context).await?,
         JobCommand::List(list) => jobs::list(context, list).await?,
         JobCommand::Show { queue, id } => jobs::show(context, queue, id).await?,
         JobCommand::Add(add) => change::add(context, add).await?,
-        JobCommand::Retry(chosen) => return change::chosen(context, Verb::Retry, chosen).await,
-        JobCommand::Promote(chosen) => return change::chosen(context, Verb::Promote, chosen).await,
+        JobCommand::Retry { chosen, start_over } => {
+            let action = BulkAction { start_over: *start_over, ..action(Verb::Retry) };
+            return change::chosen(context, action, chosen).await;
+        }
+        JobCommand::Promote(chosen) => {
+            return change::chosen(context, action(Verb::Promote), chosen).await;
+        }
         JobCommand::Terminate { queue, id } => change::terminate(context, queue, id).await?,
-        JobCommand::Remove(chosen) => return change::chosen(context, Verb::Remove, chosen).await,
+        JobCommand::Remove(chosen) => {
+            return change::chosen(context, action(Verb::Remove), chosen).await;
+        }
         JobCommand::Clean { jobs, states } => {
-            return change::matching(context, Verb::Remove, jobs, states, &[]).await;
+            return change::matching(context, action(Verb::Remove), jobs, states, &[]).await;
         }
         JobCommand::Drain { jobs, delayed } => {
             let states: &[_] =
                 if *delayed { &[State::Waiting, State::Delayed] } else { &[State::Waiting] };
-            return change::matching(context, Verb::Remove, jobs, states, &[]).await;
+            return change::matching(context, action(Verb::Remove), jobs, states, &[]).await;
         }
         JobCommand::Set { queue, timeout } => change::set_timeout(context, queue, *timeout).await?,
         JobCommand::Pause(it) => change::set_paused(context, &it.queue, true).await?,

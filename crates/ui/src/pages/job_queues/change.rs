@@ -29,6 +29,7 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Change {
     Retry,
+    StartOver,
     Promote,
     Remove,
     Terminate,
@@ -41,8 +42,9 @@ pub(super) enum Change {
 }
 
 impl Change {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::Retry,
+        Self::StartOver,
         Self::Promote,
         Self::Remove,
         Self::Terminate,
@@ -58,7 +60,8 @@ impl Change {
     #[rustfmt::skip]
     fn words(self) -> (&'static str, &'static str, &'static str) {
         match self {
-            Self::Retry => ("retry", "Retry", "A failed job waits for a worker again, and gets one more attempt."),
+            Self::Retry => ("retry", "Retry", "A failed job waits for a worker again, and gets one more attempt. Its finished steps do not run again."),
+            Self::StartOver => ("start-over", "Start over", "A failed job loses the results of its steps, and gets one more attempt. All steps run again, with new idempotency keys, so a charge or a mail is repeated."),
             Self::Promote => ("promote", "Promote", "A delayed job waits for a worker at once."),
             Self::Remove => ("remove", "Remove", "A job is removed with its data, its log and its children. This cannot be undone."),
             Self::Terminate => ("terminate", "Terminate", "An active job fails permanently, and keeps its log. Its worker loses the lock, but may continue until it notices that."),
@@ -79,7 +82,8 @@ impl Change {
     }
 
     fn class(self) -> &'static str {
-        if matches!(self, Self::Remove | Self::Terminate | Self::RemoveScheduler) {
+        if matches!(self, Self::StartOver | Self::Remove | Self::Terminate | Self::RemoveScheduler)
+        {
             "kill"
         } else {
             ""
@@ -106,7 +110,7 @@ impl Change {
     }
 
     fn is_of_jobs(self) -> bool {
-        matches!(self, Self::Retry | Self::Promote | Self::Remove)
+        matches!(self, Self::Retry | Self::StartOver | Self::Promote | Self::Remove)
     }
 
     /// The page from which the visitor has come.
@@ -199,6 +203,10 @@ async fn carry_out(view: &View, change: Change, typed: &mut Typed) -> Result<(),
         Change::Retry => {
             return change_jobs(view, typed, |id| Kind::Retry(Retry { id, ..Retry::default() }))
                 .await;
+        }
+        Change::StartOver => {
+            let start_over = |id| Kind::Retry(Retry { id, start_over: true, ..Retry::default() });
+            return change_jobs(view, typed, start_over).await;
         }
         Change::Promote => return change_jobs(view, typed, |id| Kind::Promote(JobId { id })).await,
         Change::Remove => {

@@ -1,4 +1,4 @@
-//! One job: why it is in its state, its attempts, its flow, its data and its log.
+//! One job: why it is in its state, its steps and attempts, its flow, its data and its log.
 
 use std::time::Duration;
 
@@ -19,6 +19,7 @@ use serde_json::Value;
 use super::attempts::attempts;
 use super::calls::{
     JOB_ID, explain, job_address, job_of_page, queue_address, queue_name, scheduler_address,
+    this_queue,
 };
 use super::change::Change;
 use super::flow::Tree;
@@ -26,6 +27,7 @@ use super::head::runbook;
 use super::log::excerpt;
 use super::progress;
 use super::state::{moment, style_of_job};
+use super::steps::steps;
 use crate::frame::{Page, Place};
 use crate::pages::find;
 use crate::pages::streams::Streams;
@@ -58,6 +60,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let (explained, logs, tree, links, streams) =
         join5(explain(view, &id), excerpt(view, &job), tree, links, streams).await;
     let (logs, tree, links) = (logs?, tree?, links.unwrap_or_default());
+    let finished_steps = this_queue(view).all_steps(&job).await?;
     let (room, path) = (Room::new(DATA_BYTES), job_address(view, &name, &id));
     let has_only_bar = job.progress.as_ref().is_some_and(|it| progress::is_only_percent(&it.text));
     let parts = parts.into_iter().filter(|(title, _)| !has_only_bar || *title != "Progress");
@@ -70,6 +73,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             @if let Some(explained) = &explained { (why(view, explained, &action_buttons(view, explained), runbook(explained))) }
             (streams.section(view))
             @if let Some(tree) = &tree { (tree.shown(view)) }
+            (steps(view, &finished_steps))
             (attempts(view, &job))
             div.cols {
                 @for (title, part) in parts { (payload::figures(title, &[part], &format!("{path}?download={title}"), &room)) }
@@ -113,6 +117,7 @@ fn title(view: &View, job: &Job, condition: Option<Condition>) -> Markup {
             @if condition == Some(Condition::Stuck) && style.word != "Stuck" { (condition::shown(Condition::Stuck)) }
             span.row.end {
                 @if job.state() == JobState::Failed { (Change::Retry.link(view, id)) }
+                @if job.state() == JobState::Failed && job.steps.is_some() { (Change::StartOver.link(view, id)) }
                 @if job.state() == JobState::Delayed { (Change::Promote.link(view, id)) }
                 @if job.state() != JobState::Completed { (Change::EditData.link(view, id)) }
                 @if job.state() != JobState::Active { (Change::Remove.link(view, id)) } @else { (Change::Terminate.link(view, id)) }

@@ -16,6 +16,7 @@ mod queue;
 mod queues;
 mod schedulers;
 mod state;
+mod steps;
 mod workers;
 
 pub(crate) use self::calls::brief_jobs;
