@@ -159,6 +159,14 @@ impl Metadata {
         }
     }
 
+    /// Refuses a request with a field that only the server may set.
+    pub(crate) fn expect_server(&self, field: &str) -> Result<(), WireError> {
+        match self.caller {
+            Caller::Program => Ok(()),
+            _ => Err(WireError::invalid(format!("only the server sets `{field}`"))),
+        }
+    }
+
     /// The same caller, without the texts about its client.
     pub fn of_caller(&self) -> Self {
         let (credential, principal) = (self.credential.clone(), Arc::clone(&self.principal));

@@ -41,8 +41,11 @@ fn admit_new_jobs(
     namespace: &Namespace,
     batch: &Batch,
 ) -> Result<(), WireError> {
-    use operation::Kind::{Add, AddMany, StageFlow};
-    if batch.operations.iter().any(|it| matches!(it.kind, Some(Add(_) | AddMany(_) | StageFlow(_))))
+    use operation::Kind::{Add, AddMany, Relay, StageFlow};
+    if batch
+        .operations
+        .iter()
+        .any(|it| matches!(it.kind, Some(Add(_) | AddMany(_) | StageFlow(_) | Relay(_))))
     {
         let (what, urgency, namespace) = (Use::Calls, Urgency::New, Some(namespace.id));
         frontend.node.memory.budget.admit(Need {
@@ -106,7 +109,9 @@ async fn carry_out(
         let about = About::JobQueue(&batch.operations[0].queue);
         frontend.authorize(metadata, USE_FAKE_CLOCK, Target::Namespace(namespace), &about)?;
     }
-    if batch.session.starts_with(OWN_SESSION) {
+    if batch.is_of_outbox {
+        metadata.expect_server("isOfOutbox")?;
+    } else if batch.session.starts_with(OWN_SESSION) {
         batch.session = format!("{OWN_SESSION}{:?}{}", metadata.principal.name, batch.session);
     }
     let (shards, first) = (&frontend.node.shards, &batch.operations[0]);

@@ -28,6 +28,7 @@ type Capability = (u32, &'static str);
 const STREAMS: Capability = (level::STREAMS, "streams");
 const CONTINUATIONS: Capability = (level::FAILED_WORK, "continuations from a failed step");
 const JOB_STEPS: Capability = (level::DURABLE_JOBS, "steps in jobs");
+const OUTBOX: Capability = (level::DURABLE_JOBS, "the outbox");
 const PAUSED_FUNCTIONS: Capability = (level::BULK, "paused functions");
 
 /// The note of a level, if the store still lacks it.
@@ -66,6 +67,7 @@ fn needed(request: &dyn Any) -> Option<Capability> {
         .or_else(|| row.with(|it: &own::ChangeJobsRequest| of_jobs(it.batch.as_ref()?)))
         .or_else(|| row.with(|it: &own::ProcessJobsRequest| of_jobs(it.batch.as_ref()?)))
         .or_else(|| row.with(|it: &own::PollJobsRequest| of_jobs(it.batch.as_ref()?)))
+        .or_else(|| row.with(|it: &own::SendEventsRequest| it.outbox_rows.as_ref().map(|_| OUTBOX)))
         .or_else(|| row.with(|it: &own::RerunFunctionRequest| of_rerun(it)))
         .or_else(|| row.with(|it: &own::StartBulkActionRequest| of_bulk_action(it.action.as_ref()?)))
         .or_else(|| row.always::<own::PreviewContinuationRequest>(CONTINUATIONS))
@@ -149,7 +151,8 @@ fn of_bulk_action(action: &own::BulkAction) -> Option<Capability> {
 fn of_jobs(batch: &Batch) -> Option<Capability> {
     // An older node would ignore the guard.
     let guard = batch.guard.as_ref().map(|_| (level::BULK, "guards of job operations"));
-    batch.operations.iter().filter_map(of_job_operation).chain(guard).max()
+    let outbox = batch.is_of_outbox.then_some(OUTBOX);
+    batch.operations.iter().filter_map(of_job_operation).chain(guard).chain(outbox).max()
 }
 
 fn of_job_operation(asked: &Operation) -> Option<Capability> {

@@ -69,6 +69,7 @@ mod function;
 pub mod jobs;
 mod namespace;
 mod nexus;
+pub mod outbox;
 mod quota;
 mod recurring;
 mod saved_view;
@@ -169,6 +170,7 @@ pub struct Frontend {
     /// `None` without a cold store.
     recall: Option<RecallMode>,
     pub storage: storage::Storage,
+    pub outbox: outbox::Problems,
     table: table::Table,
     /// One permit, for the scrape of the metrics that is being answered.
     pub scraping: Arc<Semaphore>,
@@ -306,6 +308,7 @@ impl Frontend {
             cold: parts.cold,
             recall: parts.recall,
             storage: storage::Storage::default(),
+            outbox: outbox::Problems::default(),
             stopping: parts.stopping,
             batch_starts: FairSemaphore::new(1, usize::MAX),
             latest_problems: LatestProblems::default(),

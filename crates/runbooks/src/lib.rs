@@ -27,6 +27,7 @@ pub enum Runbook {
     ColdStore,
     ShorterRetention,
     RecurringWork,
+    Outbox,
 }
 
 /// The name of a runbook, and its Markdown.
@@ -37,13 +38,14 @@ macro_rules! page {
 }
 
 impl Runbook {
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::StuckWorkflow,
         Self::FailingActivity,
         Self::GrowingBacklog,
         Self::StuckJobs,
         Self::StuckFunctions,
         Self::RecurringWork,
+        Self::Outbox,
         Self::NonDeterminism,
         Self::ReplayTests,
         Self::ScalingWorkers,
@@ -140,6 +142,7 @@ impl Runbook {
     pub fn for_cluster(problem: &ClusterProblem) -> Self {
         match &problem.reason {
             reason if reason.starts_with("Site") => Self::LostSite,
+            reason if reason.starts_with("Outbox") => Self::Outbox,
             reason if reason.starts_with("Memory") => Self::SlowOrFailingServer,
             _ => Self::FailingNode,
         }
@@ -215,6 +218,7 @@ impl Runbook {
             Self::StuckJobs => page!("stuck-jobs"),
             Self::StuckFunctions => page!("stuck-functions"),
             Self::RecurringWork => page!("recurring-work"),
+            Self::Outbox => page!("outbox"),
             Self::FullDisk => page!("full-disk"),
             Self::Upgrade => page!("upgrade"),
             Self::SlowOrFailingServer => page!("slow-or-failing-server"),

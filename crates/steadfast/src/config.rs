@@ -28,6 +28,7 @@ pub(crate) mod job_command;
 mod log_level;
 mod mistake;
 pub(crate) mod moving;
+pub(crate) mod outbox;
 mod output;
 pub(crate) mod quota_command;
 mod remote;
@@ -394,9 +395,12 @@ pub(crate) struct Dev {
     )]
     pub app_urls: Vec<String>,
 
+    #[command(flatten)]
+    pub outbox: outbox::OutboxFlags,
+
     /// Serve a copy of a database: call no app, Nexus handler or callback, send no alert, and only read the cold store.
     ///
-    /// It runs no crontab. Workers that connect to this server still get its work. Timers and the retention go on, so the copy changes.
+    /// It runs no crontab, and drains no outbox. Workers that connect to this server still get its work. Timers and the retention go on, so the copy changes.
     #[arg(long, env = "STEADFAST_TRIAL")]
     pub trial: bool,
 
@@ -498,6 +502,7 @@ impl Dev {
             mcp_allow_writes: false,
             namespaces: Vec::new(),
             app_urls: Vec::new(),
+            outbox: outbox::OutboxFlags::default(),
             trial: false,
             search_attributes: Vec::new(),
             dynamic_config_values: Vec::new(),

@@ -31,6 +31,7 @@ mod long_transaction;
 mod membership;
 mod memory;
 mod model;
+pub mod outbox;
 pub mod packs;
 mod postgres;
 mod replication;

@@ -75,6 +75,8 @@ pub(super) const SUITES: &[Suite] = &[
         .paths(&["ops/grafana"]),
     suite("nodes", Ci, Test, &[LINUX, POSTGRES, OPENSSL, PGBOUNCER, HAPROXY],
         "tests/run pytest tests/cluster -n 3 --dist worksteal"),
+    suite("outbox", Ci, Test, &[LINUX, POSTGRES, PGBOUNCER],
+        "tests/run pytest tests/outbox -n 3 --dist worksteal"),
     suite("functions-services", Ci, Test, &[LINUX, POSTGRES],
         "tests/run pytest tests/functions -n 4 --dist worksteal -m 'needs or slow'"),
     suite("cron", Ci, Test, &[LINUX, OPENSSL],
@@ -139,10 +141,13 @@ pub(super) const SUITES: &[Suite] = &[
         .paths(&[RUNBOOKS,
             "tests/ui tests/shared/node crates/{access,sdk-failures,text,ui} crates/http-port/src/pages crates/engine/src/explain",
             "crates/telemetry/src/audit* samples/agent"]),
+    suite("outbox-nightly", Nightly, Test, &[LINUX, POSTGRES, PGBOUNCER],
+        "tests/prepare recipes && tests/run pytest tests/outbox -m nightly")
+        .paths(&["tests/outbox docs/guides/outbox.md crates/store/src/postgres/outbox.sql"]),
     suite("guides", Nightly, Test, &[CURL, PS],
         "tests/run pytest tests/guides -n 3")
         .paths(&[BULLMQ,
-            "tests/guides tests/start/projects.py docs/guides/{cancellation,child-workflows,deploying-code,failed-jobs,flow-control,jobs}.md",
+            "tests/guides tests/start/projects.py docs/guides/{cancellation,child-workflows,deploying-code,failed-jobs,flow-control,job-steps,jobs}.md",
             "docs/guides/{long-waits,retries-and-timeouts,sagas,search-attributes,signals-and-queries,starting-workflows,webhooks}.md"]),
     suite("replay-changes", Nightly, Test, &[LINUX, TEMPORAL],
         "tests/run pytest tests/replay -n 3 --dist worksteal -k 'test_changes and not (blames and python)'")

@@ -72,6 +72,7 @@ fn name_and_id(kind: &Kind) -> Option<(&'static str, Option<&String>)> {
         Kind::RemoveScheduler(scheduler) => ("removeScheduler", Some(&scheduler.id)),
         Kind::Publish(event) => ("publish", Some(&event.event)),
         Kind::EndDeduplication(end) if end.job_id.is_none() => ("endDeduplication", Some(&end.id)),
+        Kind::Relay(relay) => ("relay", relay.to.as_ref().map(|to| &to.workflow_id)),
         Kind::Pause(_) => ("pause", None),
         Kind::Resume(_) => ("resume", None),
         Kind::Drain(_) => ("drain", None),

@@ -75,7 +75,7 @@ impl Frontend {
                 commit_p50: commits.quantile(0.5).map(wire),
                 commit_p99: commits.quantile(0.99).map(wire),
                 memory: resident_memory().map_or(0, u64::cast_signed),
-                problems: self.node.memory.problems(),
+                problems: [self.node.memory.problems(), self.outbox.all()].concat(),
                 cannot_reach: unreachable.map(|node| node.id.clone()).collect(),
                 ..nodes.iter().find(|node| node.is_this_node).cloned().unwrap_or_default()
             }

@@ -29,7 +29,10 @@ const UNKNOWN_NAMED: usize = 20;
 pub(crate) async fn send(
     Call { frontend, request, namespace, metadata }: Call<own::SendEventsRequest>,
 ) -> Result<own::SendEventsResponse, WireError> {
-    let own::SendEventsRequest { json, id_seed, depth, function_id, .. } = request;
+    let own::SendEventsRequest { json, id_seed, depth, function_id, outbox_rows, .. } = request;
+    if outbox_rows.is_some() {
+        metadata.expect_server("outboxRows")?;
+    }
     // This node may not have heard of a rule or a function that the sender relies on.
     frontend.node.registries.catch_up().await?;
     let catalog = frontend.node.functions.apps.catalogs.of(namespace.id);
@@ -54,12 +57,17 @@ pub(crate) async fn send(
     let catalog = frontend.node.functions.apps.catalogs.of(namespace.id);
     let unheard = BTreeSet::from_iter(names).into_iter().filter(|name| !catalog.listens_to(name));
     let unheard_names = unheard.take(UNKNOWN_NAMED).cloned().collect();
+    let request = match outbox_rows {
+        None => Request::Send(events),
+        Some(rows) if rows.numbers.len() == events.len() => Request::SendRows(events, rows),
+        Some(_) => return Err(WireError::invalid("each row must have one event")),
+    };
     Ok(own::SendEventsResponse {
         unheard_names,
         dropped_fields,
         failing_rules,
         unknown_fields,
-        ids: ask_bus(&frontend, &namespace, Request::Send(events)).await?.ids,
+        ids: ask_bus(&frontend, &namespace, request).await?.ids,
     })
 }
 

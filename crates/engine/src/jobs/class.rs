@@ -25,7 +25,7 @@ impl Class {
             | RemoveChildren(_) | Detach(_) | Pause(_) | Resume(_) | Drain(_) | Clean(_) | RetryAll(_)
             | PromoteAll(_) | Obliterate(_) | Configure(_) | ConfigureGroup(_) | UpsertScheduler(_)
             | RemoveScheduler(_) | Publish(_) | TrimEvents(_) | StageFlow(_) | AddFlow(_)
-            | ChangeScheduler(_) | Terminate(_) | Note(_) => Self::Change,
+            | ChangeScheduler(_) | Terminate(_) | Note(_) | Relay(_) => Self::Change,
             EndDeduplication(end) if end.job_id.is_none() => Self::Change,
             Take(take) if take.wait_ms > 0 => Self::Poll,
             Take(_) | EndWait(_) | Complete(_) | Fail(_) | Postpone(_) | Release(_) | AwaitChildren(_)

@@ -110,10 +110,27 @@ impl Transaction<'_> {
         Ok(outcome)
     }
 
+    /// Gives a repeat of the operation another outcome, unless the caller has confirmed it.
+    pub(super) fn replace_receipt(
+        &mut self,
+        session: &str,
+        operation: u64,
+        outcome: &Outcome,
+    ) -> Decided<()> {
+        let key = keys::sessions().text(session).done();
+        let mut session: Session = self.get(&key)?.unwrap_or_default();
+        if let Some(receipt) = session.receipts.iter_mut().find(|it| it.operation == operation) {
+            receipt.outcome = outcome.encode_to_vec().into();
+            self.put(key, &session);
+        }
+        Ok(())
+    }
+
     pub(super) fn save_session(&mut self, mut session: Session) -> Decided<()> {
         let (key, expires_at) =
             (keys::sessions().text(&self.batch.session).done(), self.time.now + LIFETIME_MS);
-        if session.expires_at.replace(expires_at).is_none() {
+        // The row of an outbox may come again after an outage of any length.
+        if !self.batch.is_of_outbox && session.expires_at.replace(expires_at).is_none() {
             self.expire(&key, expires_at)?;
         }
         while session.encoded_len() > RECEIPTS_BYTES && session.receipts.len() > 1 {

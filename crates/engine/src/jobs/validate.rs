@@ -56,6 +56,13 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
         Kind::StageFlow(stage) => check.part(&operation.queue, stage),
         Kind::AddFlow(api::AddFlow { id, .. }) | Kind::Flow(api::FlowId { id }) => name("id", id),
         Kind::Note(_) => Err(Refusal::invalid("only the server sends notes")),
+        Kind::Relay(relay) => {
+            then(relay.to.as_ref().ok_or_else(|| Refusal::invalid("`to` is missing"))?)?;
+            relay
+                .arguments
+                .iter()
+                .try_for_each(|json| check.json("an argument", &Some(json.clone())))
+        }
         Kind::ChangeDelay(change) => millis("delayMs", change.delay_ms),
         Kind::Postpone(postpone) => millis("delayMs", postpone.delay_ms),
         Kind::ChangePriority(change) => priority(change.priority),

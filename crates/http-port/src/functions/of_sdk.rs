@@ -27,6 +27,7 @@ pub(super) async fn send(client: Client, headers: HeaderMap, body: Body) -> Answ
         id_seed,
         depth: depth.unwrap_or_default(),
         function_id: String::new(),
+        outbox_rows: None,
     });
     let sent = sent.await?;
     let mut answer = json!({ "ids": sent.ids, "status": 200 });

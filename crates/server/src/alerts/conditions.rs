@@ -46,6 +46,7 @@ pub fn reasons() -> Vec<String> {
     let of_server = of_server.into_iter().chain(problems::REASONS.map(str::to_owned));
     let of_server = of_server.chain(storage::problems::REASONS.map(str::to_owned));
     let of_server = of_server.chain(node::memory::REASONS.map(str::to_owned));
+    let of_server = of_server.chain(api::outbox::REASONS.map(str::to_owned));
     let mut known = BTreeSet::new();
     // No alert has it, but settings may still ignore it.
     let retired = name(Reason::ScheduleExhausted);

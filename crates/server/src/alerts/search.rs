@@ -257,9 +257,8 @@ impl InServer {
         let found = found.into_iter().chain(certificates).flatten();
         let found =
             found.chain(of_storage.iter().map(|problem| conditions::of_storage(problem, now)));
-        let of_memory = node.memory.problems();
-        let found =
-            found.chain(of_memory.iter().map(|problem| conditions::of_cluster(problem, now)));
+        let of_node = [node.memory.problems(), frontend.outbox.all()].concat();
+        let found = found.chain(of_node.iter().map(|problem| conditions::of_cluster(problem, now)));
         found.chain(self.in_cluster(node, is_idle, window).await).collect()
     }
 

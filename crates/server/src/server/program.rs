@@ -5,6 +5,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::outbox;
+use base::background::restarting;
 use futures_util::future::LocalBoxFuture;
 use store::Store;
 
@@ -21,6 +23,13 @@ pub fn start(
     extras: Extras,
 ) -> LocalBoxFuture<'static, Result<Server, StartError>> {
     Box::pin(Server::start_with_extras(options, store, extras))
+}
+
+/// Drains the outbox of an application, until the server stops.
+pub fn drain_outbox(server: &mut Server, settings: outbox::Settings) {
+    let frontend = server.frontend.clone();
+    let drain = move || outbox::drain(frontend.clone(), settings.clone());
+    server.background.push(restarting("drain the outbox", drain));
 }
 
 /// Begins no more calls to apps. Returns how long a stop may wait for those that are under way.

@@ -97,6 +97,15 @@ Examples:
   steadfast migrate --store postgres://steadfast@db.internal/app
   steadfast migrate --store cassandra://db1,db2,db3/steadfast")]
     Migrate(Migrate),
+    /// Set up the transactional outbox, which adds work together with a transaction of your application.
+    #[command(
+        subcommand,
+        after_help = "\
+Examples:
+  steadfast outbox sql | psql postgres://localhost/app
+  steadfast dev --outbox postgres://localhost/app"
+    )]
+    Outbox(super::outbox::OutboxCommand),
     /// Check, recall, purge or find the closed runs that are in object storage.
     #[command(
         subcommand,

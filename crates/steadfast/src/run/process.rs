@@ -280,6 +280,7 @@ impl Process {
     async fn start(&mut self) -> Result<(Server, Endings), Obstacle> {
         let options = self.options()?;
         let cold = self.dev.cold_flags().options()?;
+        let outbox = self.dev.outbox.settings()?.filter(|_| !self.dev.trial);
         let growth = self.dev.growth.settings(self.dev.database());
         if let Some(problem) = growth.volatile.map(api::storage::problems::of_volatile) {
             tracing::warn!("{} {}", problem.summary, problem.advice);
@@ -312,7 +313,7 @@ impl Process {
             Ok(program::start(options, Arc::clone(&store), extras).await?)
         };
         let started: Result<_, Obstacle> = started.await;
-        let server = match started {
+        let mut server = match started {
             Ok(server) => server,
             Err(obstacle) => {
                 // The node has joined its cluster. If it did not leave, the others would report it as fenced.
@@ -320,6 +321,9 @@ impl Process {
                 return Err(obstacle);
             }
         };
+        if let Some(outbox) = outbox {
+            program::drain_outbox(&mut server, outbox);
+        }
         let greets = !self.has_worked || server.new_admin().is_some();
         if let Some(sockets) = self.sockets.as_ref().filter(|_| greets) {
             greet(&self.dev, &summary, &sockets.addresses, server.new_admin());

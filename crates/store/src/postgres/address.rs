@@ -105,6 +105,12 @@ impl PostgresAddress {
         })
     }
 
+    /// Only plain names are allowed, because the schema is part of the text of statements.
+    pub(crate) fn is_schema_name(name: &[u8]) -> bool {
+        let is_plain = |byte: &u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_');
+        (1..=63).contains(&name.len()) && name.iter().all(is_plain)
+    }
+
     /// One sentence for each parameter or variable that has no effect, although its author may expect one.
     pub fn warnings(&self) -> &[String] {
         &self.warnings
@@ -158,11 +164,9 @@ impl FromStr for PostgresAddress {
     }
 }
 
-/// The schema is part of the text of statements.
 fn schema(given: &Parameters) -> Result<String, AddressError> {
     let name = given.bytes("schema").unwrap_or(SCHEMA.as_bytes());
-    let is_plain = |byte: &u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_');
-    if !(1..=63).contains(&name.len()) || !name.iter().all(is_plain) {
+    if !PostgresAddress::is_schema_name(name) {
         return Err(AddressError::InvalidSchema);
     }
     Ok(String::from_utf8_lossy(name).into_owned())

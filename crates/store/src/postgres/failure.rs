@@ -55,6 +55,10 @@ impl Failure {
         self.has_class(&["42", "53", "55"]) || self.is_of_wraparound()
     }
 
+    pub(super) fn is_of_missing_table(&self) -> bool {
+        self.has_class(&["42P01"])
+    }
+
     /// Whether the database has ended the connection, or has crashed.
     pub(super) fn has_ended_session(&self) -> bool {
         let Self::Driver(error) = self else { return false };

@@ -251,7 +251,9 @@ pub(super) async fn inspect(connection: &mut Connection, schema: &str) -> Result
     }
     let tables: Vec<&str> = row.try_get(0)?;
     if !tables.contains(&"steadfast") {
-        return Ok(if tables.is_empty() { Found::Empty } else { Found::Foreign });
+        // An application may share the database, and may have applied the migration of its outbox first.
+        let is_empty = tables.iter().all(|table| ["outbox", "outbox_lease"].contains(table));
+        return Ok(if is_empty { Found::Empty } else { Found::Foreign });
     }
     let rows = connection.query("SELECT version FROM steadfast", &[]).await?;
     let version = rows.first().map(|row| row.try_get::<_, i32>(0)).transpose()?;

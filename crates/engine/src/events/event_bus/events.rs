@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use proto::steadfast::api::v1::OutboxRows;
 
 use super::flow::CANCELED;
 use super::keys;
@@ -10,7 +11,7 @@ use super::keys::Table;
 use super::transaction::{Decided, PAGE, Transaction, later};
 use crate::events::functions::Event;
 use crate::owned_rows::key::signed_at;
-use crate::values::formats::event_bus::{EventId, Paths};
+use crate::values::formats::event_bus::{EventId, OutboxReceipts, Paths};
 use crate::values::time::Timestamp;
 
 /// How long the bus recognises the id that a sender has chosen.
@@ -56,6 +57,28 @@ impl Transaction<'_> {
             self.put(row, &stored);
         }
         Ok(stored.id)
+    }
+
+    /// As [`Self::accept`], for a row of an application's outbox. Its receipt lasts until the row is gone, whatever the retention is.
+    /// The id is empty if the receipt is gone, too.
+    pub(super) fn accept_row(
+        &mut self,
+        event: &Event,
+        rows: &OutboxRows,
+        number: u64,
+    ) -> Decided<String> {
+        let key = Table::OutboxReceipts.row(&rows.id);
+        let mut receipts: OutboxReceipts = self.get(&key)?.unwrap_or_default();
+        receipts.confirmed = receipts.confirmed.max(rows.confirmed);
+        if number <= receipts.confirmed {
+            return Ok(String::new());
+        } else if receipts.numbers.contains(&number) {
+            return Ok(event.id.clone());
+        }
+        receipts.numbers.retain(|number| *number > receipts.confirmed);
+        receipts.numbers.push(number);
+        self.put(key, &receipts);
+        self.accept(event.clone())
     }
 
     /// The row by which the bus recognises a repeat: an event with the same name, sender's id and data.

@@ -125,6 +125,8 @@ pub(super) enum Table {
     Unheard = 37,
     /// By the digest of a name: `Awaited`.
     Awaited = 38,
+    /// By the id of an application's outbox: `OutboxReceipts`.
+    OutboxReceipts = 39,
 }
 
 impl Table {

@@ -1,6 +1,6 @@
 //! What callers and runs ask of a bus. A request has parts, and each part is one transaction.
 
-use proto::steadfast::api::v1::Cancellation;
+use proto::steadfast::api::v1::{Cancellation, OutboxRows};
 
 use super::keys;
 use super::keys::Table;
@@ -19,6 +19,8 @@ use crate::values::time::Timestamp;
 #[derive(Clone, Debug)]
 pub enum Request {
     Send(Vec<Event>),
+    /// The rows have a number for each event.
+    SendRows(Vec<Event>, OutboxRows),
     /// `data` is JSON.
     Signal {
         name: String,
@@ -73,7 +75,7 @@ pub(super) enum Progress {
 impl Request {
     pub(super) fn part_count(&self) -> usize {
         match self {
-            Self::Send(events) => events.len(),
+            Self::Send(events) | Self::SendRows(events, _) => events.len(),
             Self::Registered(functions) => functions.len(),
             Self::OfRun(of_run) => of_run.requests.len(),
             _ => 1,
@@ -92,6 +94,9 @@ impl Transaction<'_> {
         let mut response = Response::default();
         match request {
             Request::Send(events) => response.ids.push(self.accept(events[part].clone())?),
+            Request::SendRows(events, rows) => {
+                response.ids.push(self.accept_row(&events[part], rows, rows.numbers[part])?)
+            }
             Request::Signal { name, data } => response.ids.extend(self.signal(name, data)?),
             Request::Registered(ids) => {
                 self.review_gates_of(&ids[part])?;

@@ -14,6 +14,7 @@ mod log;
 mod many;
 mod namesakes;
 mod parts;
+mod relay;
 mod remove;
 mod remove_tree;
 mod report;
@@ -53,6 +54,7 @@ impl Transaction<'_> {
             Kind::StageFlow(stage) => self.stage_flow(stage).map(done),
             Kind::AddFlow(add) => self.add_flow(add).map(done),
             Kind::Note(note) => self.take_note(note).map(done),
+            Kind::Relay(relay) => self.relay(relay).map(|()| Out::Pending(Nothing {})),
             Kind::Promote(job) => self.promote(&job.id).map(done),
             Kind::ChangeDelay(change) => self.change_delay(change).map(done),
             Kind::ChangePriority(change) => self.change_priority(change).map(done),

@@ -104,7 +104,7 @@ impl Transaction<'_> {
             job: JobKey { queue: jobs.queue, id: String::new() },
             to: jobs.schedule,
             message: machine::Message { kind },
-            notes: None,
+            ..OutboxEntry::default()
         })
     }
 

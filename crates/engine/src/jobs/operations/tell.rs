@@ -126,12 +126,20 @@ impl Transaction<'_> {
         message: impl FnOnce(String) -> Message,
     ) -> Decided<()> {
         let key = JobKey { queue: self.name(job.queue).to_owned(), id: job.id.clone() };
-        let random = self.chance.uuid();
-        self.put_in_outbox(|seq| {
-            // A workflow hands ids of this form on to its next runs, so that they recognise a repeat.
-            let kind = Some(message(format!("{random}:{seq}:0")));
-            OutboxEntry { job: key, to, message: machine::Message { kind }, notes: None }
+        self.post_request(|request_id| {
+            let message = machine::Message { kind: Some(message(request_id)) };
+            OutboxEntry { job: key, to, message, ..OutboxEntry::default() }
         })
+    }
+
+    /// `entry` gets a request id that no other message has.
+    pub(super) fn post_request(
+        &mut self,
+        entry: impl FnOnce(String) -> OutboxEntry,
+    ) -> Decided<()> {
+        let random = self.chance.uuid();
+        // A workflow hands ids of this form on to its next runs, so that they recognise a repeat.
+        self.put_in_outbox(|seq| entry(format!("{random}:{seq}:0")))
     }
 
     /// `entry` gets the number of the message.
@@ -161,6 +169,10 @@ impl Transaction<'_> {
     pub(in crate::jobs) fn answered(&mut self, seq: u64, answer: &MessageAnswer) -> Decided<()> {
         let key = Outbox::key(seq);
         let entry: Option<OutboxEntry> = self.get(&key)?;
+        if let Some(entry) = entry.as_ref().filter(|entry| !entry.session.is_empty()) {
+            self.remove(key);
+            return self.relay_answered(entry, answer);
+        }
         if let Some(notes) = entry.as_ref().and_then(|entry| entry.notes.as_ref()) {
             if let MessageAnswer::JobRefused(why) = answer {
                 return Err(Refusal::invalid(why).into());
@@ -178,7 +190,7 @@ impl Transaction<'_> {
             }
         }
         if let Some(why) = WorkflowTarget::refusal(answer)
-            && let Some(OutboxEntry { job, to, message, notes: None }) = entry
+            && let Some(OutboxEntry { job, to, message, notes: None, .. }) = entry
             && !matches!(message.kind, Some(Message::JobNews(_) | Message::ActionClosed(_)))
             && let Some(queue) = self.queue(&job.queue)?
         {

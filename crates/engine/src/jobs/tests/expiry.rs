@@ -55,6 +55,36 @@ fn what_a_job_gets_after_its_end_goes_with_it() {
     }
 }
 
+fn save_steps(world: &mut World, count: usize) {
+    world.call(r#"q take {"token": "t"}"#);
+    for name in 0..count {
+        world.call(&format!(
+            "q saveStep {}",
+            json!({"id": "a", "token": "t", "name": name.to_string()})
+        ));
+    }
+}
+
+#[test]
+fn steps_go_with_their_job_and_with_a_start_over() {
+    for count in [1, 6] {
+        let mut world = World::new();
+        world.call(r#"q add {"id": "a"}"#);
+        save_steps(&mut world, 7);
+        world.call(r#"q fail {"id": "a", "token": "t"}"#);
+        assert_eq!(rows_of_jobs(&world), 3 + 6, "the limit refuses the seventh");
+        world.call(r#"q retry {"id": "a", "startOver": true}"#);
+        save_steps(&mut world, count);
+        world.call(r#"q complete {"id": "a", "token": "t"}"#);
+        world.pass(2000);
+        assert_eq!(rows_of_jobs(&world), 3 + count);
+        world.crash();
+        complete(&mut world, "b", &json!({"count": 1}));
+        world.pass(2000);
+        assert_eq!(rows_of_jobs(&world), 3);
+    }
+}
+
 #[test]
 fn a_set_closes_when_its_last_queue_and_session_are_gone() {
     let mut world = World::new();
