@@ -15,6 +15,12 @@ def jobs_in(reader, queue, state):
     return reader.jobs(f"{queue}/list", state=state).get("jobs", [])
 
 
+def test_job_steps(tmp_path):
+    with reading("job-steps", tmp_path) as reader:
+        reader.follow()
+        assert [step["name"] for step in reader.json("steadfast job show emails 1")["steps"]] == ["charge", "mail"]
+
+
 def test_jobs(tmp_path):
     with reading("jobs", tmp_path) as reader:
         reader.follow("Sending reminder")
