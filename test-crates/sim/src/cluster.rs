@@ -34,6 +34,8 @@ pub(crate) struct Cluster {
     pub(crate) database: Arc<Database>,
     pub(crate) app: Shared<App>,
     pub(crate) cold_store: Option<ColdStore>,
+    /// The nodes that start from now on drain it.
+    pub(crate) outbox: Shared<Option<api::outbox::Settings>>,
     /// By how much the wall clock of a new process may be wrong.
     clock_offset_max: Millis,
     ports: ClusterPorts,
@@ -63,6 +65,7 @@ impl Cluster {
             database,
             app: Shared::default(),
             cold_store,
+            outbox: Shared::default(),
             clock_offset_max: chance::one_of(&[0, 200]),
             ports: Shared::default(),
             only_node: Shared::default(),
@@ -237,10 +240,13 @@ impl Cluster {
         let (app, is_replaced) = (self.app.lock().clone(), self.is_replaced.clone());
         let app = AppPort { network: self.network.clone(), from: endpoint, app, is_replaced };
         let app: Option<Arc<dyn AppTransport>> = Some(Arc::new(app));
-        let server = match self.cold_store.as_ref().map(|it| it.options(endpoint)) {
+        let mut server = match self.cold_store.as_ref().map(|it| it.options(endpoint)) {
             Some(cold) => Server::start_with_cold_store(options, store, app, cold).await?,
             None => Server::start_with(options, store, app).await?,
         };
+        if let Some(outbox) = self.outbox.lock().clone() {
+            server::program::drain_outbox(&mut server, outbox);
+        }
         Ok((server, joined))
     }
 }

@@ -4,7 +4,7 @@
 //! May depend on: everything. No other crate may depend on it.
 //!
 //! - [`simulation`]: one seed. [`seeds`]: many, each in a process of its own.
-//! - [`scheduler`], [`os`], [`network`], [`database`], [`bucket`]: the world of the servers.
+//! - [`scheduler`], [`os`], [`network`], [`database`], [`bucket`], [`app_database`]: the world of the servers.
 //! - [`cluster`], [`joined`], [`cluster_port`], [`app_port`]: the nodes. [`faults`], [`ambush`]: what happens to them. [`sites`]: two clusters.
 //! - [`workload`]: clients and workers of workflows, and the checks of what they have seen. [`scenarios`]: the same for jobs,
 //!   functions and limit rules. [`connection`]: how both call the nodes. [`plant`]: mistakes that the checks must find.
@@ -14,6 +14,7 @@
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 
 mod ambush;
+mod app_database;
 mod app_port;
 mod bucket;
 mod chance;
@@ -72,6 +73,9 @@ struct Arguments {
     /// Schedules start workflows and jobs, and an operator pauses and triggers them.
     #[arg(long, conflicts_with_all = ["sites", "failovers"])]
     schedules: bool,
+    /// An application commits work to its outbox, and the nodes drain that.
+    #[arg(long, conflicts_with_all = ["sites", "failovers", "schedules"])]
+    outbox: bool,
     /// The nodes run the real store for Cassandra, on simulated replicas.
     #[arg(long, conflicts_with_all = ["sites", "failovers", "plant"])]
     cassandra: bool,
@@ -81,8 +85,18 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
-    let Arguments { seeds, first, seed, outline, sites, failovers, schedules, cassandra, plant } =
-        Arguments::parse();
+    let Arguments {
+        seeds,
+        first,
+        seed,
+        outline,
+        sites,
+        failovers,
+        schedules,
+        outbox,
+        cassandra,
+        plant,
+    } = Arguments::parse();
     if !cfg!(target_os = "linux") {
         println!("the simulation needs Linux, because it replaces functions of its C library");
         return ExitCode::FAILURE;
@@ -93,6 +107,7 @@ fn main() -> ExitCode {
         (true, _, _) => Setup::TwoSites,
         (_, true, _) => Setup::Failovers,
         (_, _, true) => Setup::Schedules(backend),
+        _ if outbox => Setup::Outbox(backend),
         _ => Setup::OneSite(backend),
     };
     let has_passed = match seed {

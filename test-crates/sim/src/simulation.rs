@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use tokio::task::JoinHandle;
 use workloads::scenarios::{Scenarios, Subject};
 
+use crate::app_database::AppDatabase;
 use crate::bucket::ColdStore;
 use crate::cluster::{Cluster, NODES};
 use crate::database::Database;
@@ -14,7 +15,7 @@ use crate::scheduler::{self, Millis, sleep, timeout};
 use crate::shared::Shared;
 use crate::sites::Sites;
 use crate::trace::{self, Trace};
-use crate::workload::{Accounts, Aging, Probe, Scheduled, Workload};
+use crate::workload::{Accounts, Aging, Application, Probe, Scheduled, Workload};
 use crate::{chance, os, scenarios};
 
 /// How long the new site gets new work after a take-over.
@@ -57,6 +58,8 @@ pub(crate) enum Setup {
     Failovers,
     /// One site whose only work comes from schedules.
     Schedules(Backend),
+    /// One site whose only work comes from the outbox of an application.
+    Outbox(Backend),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -74,6 +77,8 @@ impl Setup {
             Self::Failovers => &["--failovers"],
             Self::Schedules(Backend::Postgres) => &["--schedules"],
             Self::Schedules(Backend::Cassandra) => &["--schedules", "--cassandra"],
+            Self::Outbox(Backend::Postgres) => &["--outbox"],
+            Self::Outbox(Backend::Cassandra) => &["--outbox", "--cassandra"],
         }
     }
 }
@@ -97,6 +102,7 @@ pub(crate) fn run(seed: u64, setup: Setup) -> Trace {
     match setup {
         Setup::Failovers => scheduler::run(failovers()),
         Setup::Schedules(backend) => scheduler::run(schedules(backend)),
+        Setup::Outbox(backend) => scheduler::run(outbox(backend)),
         Setup::TwoSites if seed.is_multiple_of(2) => scheduler::run(take_over(subjects)),
         Setup::TwoSites => scheduler::run(hand_over(subjects)),
         Setup::OneSite(backend) => {
@@ -180,6 +186,26 @@ async fn schedules(backend: Backend) {
     cluster.start_alone(0);
     cluster.call_only(0);
     if timeout(RECOVERY_MAX, join_all(all.iter().map(Scheduled::verify))).await.is_none() {
+        trace::problem("the data cannot be read");
+    }
+    check_store(&cluster).await;
+}
+
+async fn outbox(backend: Backend) {
+    let (cluster, database) = (Cluster::on(backend.start(), None), Arc::<AppDatabase>::default());
+    let namespace = Application::NAMESPACE.to_owned();
+    *cluster.outbox.lock() = Some(api::outbox::Settings { outbox: database.clone(), namespace });
+    (0..NODES).for_each(|node| cluster.start(node));
+    let application = Application::new(&cluster, database);
+    let storm =
+        async { tokio::join!(application.play(STORM), faults::cause(Arc::clone(&cluster), STORM)) };
+    let Some((marks, _)) = timeout(STORM + RECOVERY_MAX, storm).await else {
+        return trace::problem("the faults are over, but the outbox is not drained");
+    };
+    trace::outline("all nodes are killed, and one starts for the checks");
+    cluster.start_alone(0);
+    cluster.call_only(0);
+    if timeout(RECOVERY_MAX, application.verify(&marks)).await.flatten().is_none() {
         trace::problem("the data cannot be read");
     }
     check_store(&cluster).await;

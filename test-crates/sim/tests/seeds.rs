@@ -36,7 +36,7 @@ fn the_first_seeds_keep_the_guarantees() {
     assert!(summary.contains("answers checked for linearizability"), "{summary}");
 }
 
-/// Together, these run at least 200 seeds.
+/// Together, these run at least 220 seeds.
 mod fixed_seeds {
     use super::*;
 
@@ -67,6 +67,7 @@ mod fixed_seeds {
             "pauses of workflows",
             "jobs that have stalled",
             "deduplicated jobs",
+            "steps of jobs that an earlier attempt had stored",
             "flows across tags",
             "retries of steps",
             "checkpoints",
@@ -138,6 +139,17 @@ mod fixed_seeds {
             "completions refused after a loss",
         ];
         assert_seeds_reach(SEEDS, &["--failovers"], &wanted);
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn the_work_of_each_committed_transaction_is_accepted_once() {
+        let wanted = [
+            "transactions of an application",
+            "rows of the outbox that were delivered again",
+            "late deliveries of deleted rows",
+        ];
+        assert_seeds_reach(20, &["--outbox"], &wanted);
     }
 
     #[test]

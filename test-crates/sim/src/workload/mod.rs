@@ -6,12 +6,14 @@
 //! - [`aging`]: runs that expire. [`long_pause`]: events that must not. [`cold_runs`]: the operator of a cold store, and its checks.
 //! - [`accounts`], [`caching_worker`]: the workflows and workers of seeds with failovers.
 //! - [`schedules`]: schedules, their operator and their checks. [`scheduled_work`]: their workers.
+//! - [`outbox`]: an application that commits work to its outbox.
 
 mod accounts;
 mod aging;
 mod caching_worker;
 mod cold_runs;
 mod long_pause;
+mod outbox;
 mod probes;
 mod scheduled_work;
 mod schedules;
@@ -31,6 +33,7 @@ use workloads::workflows::{Feature, Workflows};
 
 pub(crate) use self::accounts::Accounts;
 pub(crate) use self::aging::Aging;
+pub(crate) use self::outbox::Application;
 pub(crate) use self::probes::Probe;
 pub(crate) use self::schedules::Scheduled;
 use self::sdk::Sdk;

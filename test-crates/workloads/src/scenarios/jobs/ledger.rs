@@ -46,8 +46,17 @@ pub(super) struct Ledger {
     pub(super) added: BTreeMap<String, Added>,
     /// By the mark of the job.
     pub(super) attempts: BTreeMap<String, Vec<Attempt>>,
+    /// By the mark of the job.
+    pub(super) steps: BTreeMap<String, Step>,
     /// How many attempts have not been recorded yet.
     pub(super) running: usize,
+}
+
+/// What the workers have heard about the step of a job.
+pub(super) struct Step {
+    pub(super) idempotency_key: String,
+    /// The token of the attempt that has stored it, as JSON.
+    pub(super) result: Option<Json>,
 }
 
 /// A job whose `add` the server has acknowledged.

@@ -1,10 +1,11 @@
 //! Scenarios with job queues.
 //!
-//! - [`session`]: the protocol. [`worker`]: runs jobs.
+//! - [`session`]: the protocol. [`worker`]: runs jobs. [`step`]: their steps.
 //! - [`ledger`]: what has happened. [`verify`] compares it with the server's jobs.
 
 mod ledger;
 mod session;
+mod step;
 mod verify;
 mod worker;
 

@@ -7,6 +7,7 @@ use proto::steadfast::jobs::v1::{Complete, Extend, Fail, Job, Json, Lock, Take, 
 
 use super::ledger::{Attempt, End, Ledger, Plan};
 use super::session::Session;
+use super::step::StepOfAttempt;
 use crate::world::{Caller, Millis, lock};
 
 pub(super) const LOCK_TIME: Millis = 2_000;
@@ -71,6 +72,12 @@ impl Worker {
             self.caller.sleep(LOCK_TIME + self.caller.one_of(&[50, 200, 500])).await;
         } else {
             self.work(&job, &token, plan.time, &mut locked_since).await?;
+        }
+        if plan.stalls || plan.failures > 0 {
+            let (caller, ledger, queue) = (&self.caller, &*self.ledger, self.queue);
+            StepOfAttempt { caller, ledger, queue, job: &job, token: &token }
+                .run(&mut self.session)
+                .await?;
         }
         let reported = self.caller.now();
         let time = began..reported;
