@@ -18,7 +18,7 @@ def jobs_in(reader, queue, state):
 def test_job_steps(tmp_path):
     with reading("job-steps", tmp_path) as reader:
         reader.follow()
-        assert [step["name"] for step in reader.json("steadfast job show emails 1")["steps"]] == ["charge", "mail"]
+        assert [step["name"] for step in reader.jobs("emails/steps", id="1")["steps"]] == ["charge", "mail"]
 
 
 def test_jobs(tmp_path):

@@ -66,17 +66,27 @@ def test_a_row_that_a_restore_brings_back_is_refused(app):
     for n in (1, 2):
         app.sql(WORK.replace("%(n)s", str(n)))
         app.drained()
-    app.sql("INSERT INTO steadfast.outbox (request, data, number) SELECT * FROM backup ORDER BY number LIMIT 4")
-    assert ["was the database restored?" in error for error in app.errors()] == [True] * 4
-    assert accepted(app) == [[1, 2]] * 3
+    first = "data IN ('1', '[1]', '[]', '{\"n\": 1}')"
+    app.sql(f"INSERT INTO steadfast.outbox (request, data, number) SELECT * FROM backup WHERE {first}")
+    assert ["after a restore" in error for error in app.errors()] == [True] * 4
+    app.sql("UPDATE steadfast.outbox_lease SET last_number = 0")
+    app.sql(WORK.replace("%(n)s", "3"))
+    app.drained()
+    assert accepted(app) == [[1, 2, 3]] * 3
 
 
 def test_an_old_backlog_is_reported(app):
-    app.serve("--alert-backlog-age", "1s")
-    app.sql("UPDATE steadfast.outbox_lease SET holder = gen_random_uuid(), ends_at = 'infinity'; SELECT steadfast.add_job('mail', 'a')")
-    assert "has waited for" in eventually(lambda: app.problems().get("OutboxBacklog"))
-    app.sql("UPDATE steadfast.outbox_lease SET ends_at = '-infinity'")
-    eventually(lambda: app.jobs() and app.problems() == {})
+    app.serve("--alert-backlog-age", "1s", "--outbox-namespace", "shop")
+    app.sql("SELECT steadfast.add_job('mail', 'a')")
+    eventually(lambda: app.problems().keys() == {"OutboxUnreachable", "OutboxBacklog"})
+    app.server.client("RegisterNamespace", namespace="shop", workflow_execution_retention_period={"seconds": 86400})
+    eventually(lambda: app.jobs(namespace="shop") and app.problems() == {})
+
+
+def test_a_lease_from_before_the_clock_was_set_back_is_taken_over(app):
+    app.sql("UPDATE steadfast.outbox_lease SET holder = gen_random_uuid(), ends_at = now() + '1 hour'; SELECT steadfast.add_job('mail', 'a')")
+    app.serve()
+    eventually(app.jobs)
 
 
 def commit_until(stop, url, numbers):
@@ -105,8 +115,8 @@ def test_with_kills_of_the_nodes_and_the_database(postgres, tmp_path):
             writer.start()
         try:
             for fault in [lambda: nodes[0].restart(signal.SIGKILL), lambda: (own.crash(), own.start()), lambda: nodes[1].restart(signal.SIGKILL)]:
-                before = app.sql("SELECT last_number FROM steadfast.outbox_lease")
-                eventually(lambda before=before: app.sql("SELECT last_number FROM steadfast.outbox_lease") != before)
+                [(before,)] = app.sql("SELECT count(*) FROM orders")
+                eventually(lambda before=before: app.sql("SELECT count(*) FROM orders")[0][0] > before + 20)
                 fault()
         finally:
             stop.set()
@@ -114,7 +124,6 @@ def test_with_kills_of_the_nodes_and_the_database(postgres, tmp_path):
                 writer.join()
         assert app.errors() == []
         committed = [n for (n,) in app.sql("SELECT n FROM orders ORDER BY n")]
-        assert len(committed) > 5
         assert accepted(app) == [committed] * 3
 
 

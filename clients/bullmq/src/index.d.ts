@@ -58,18 +58,27 @@ export function inBatches<Data = any, Result = any>(
   options: { size: number; timeoutMs?: number },
 ): (job: Job<Data, Result>) => Promise<Result>;
 
-/** A value after `JSON.stringify` and `JSON.parse`. A `Date` becomes a string. */
-export type AsJson<T> = unknown extends T
-  ? T
-  : T extends { toJSON(): infer Json }
-    ? Json
+type JsonValue = string | number | boolean | null | undefined | readonly JsonValue[] | { readonly [key: string]: JsonValue };
+
+/** A value after `JSON.stringify` and `JSON.parse`. A `Date` becomes a string, and a `bigint` cannot be stored. */
+export type AsJson<T> = unknown extends T ? T : [T] extends [JsonValue] ? T : Converted<T>;
+
+type Converted<T> = T extends { toJSON(): infer Json }
+  ? Json
+  : T extends bigint
+    ? never
     : T extends (...args: any[]) => unknown
       ? undefined
-      : T extends ReadonlyMap<any, any> | ReadonlySet<any>
+      : T extends ReadonlyMap<any, any> | ReadonlySet<any> | ArrayBufferView
         ? {}
         : T extends object
           ? { [Key in keyof T]: AsJson<T[Key]> }
           : T;
+
+export interface StepContext {
+  /** The same in each attempt of this step. */
+  idempotencyKey: string;
+}
 
 /**
  * Runs `run` and stores its result with the job. A later attempt gets that result, and does not call `run`.
@@ -77,7 +86,7 @@ export type AsJson<T> = unknown extends T
  * `job` is the one that the processor has got, from BullMQ 5, BullMQ 6 or Bull. `name` must be unique in the attempt. A step that is
  * interrupted runs again, with the same `idempotencyKey`.
  */
-export function step<T>(job: { id?: string | number }, name: string, run: (context: { idempotencyKey: string }) => T): Promise<AsJson<Awaited<T>>>;
+export function step<T>(job: { id?: string | number; attemptsMade: number }, name: string, run: (context: StepContext) => T): Promise<AsJson<Awaited<T>>>;
 
 /** When a job has completed, the server starts or signals a workflow. */
 export interface Then {

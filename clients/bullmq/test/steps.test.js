@@ -37,7 +37,7 @@ const ofBullMq = (library) => (t) => {
 
 function ofBull(t) {
   const queue = opener(t, `bull-${randomUUID()}`)().on('error', () => {});
-  return withJobs({ name: queue.name, add: (data, options) => queue.add(data, options), work: (handle, { concurrency = 1 } = {}) => void queue.process(concurrency, handle) });
+  return withJobs({ name: queue.name, add: (data, options) => queue.add(data, options), work: (handle, { concurrency = 1 } = {}) => (void queue.process(concurrency, handle), queue) });
 }
 
 const LIBRARIES = { ...Object.fromEntries(['bullmq', ...PACKAGES].map((name) => [name, ofBullMq(name)])), bull: ofBull };
@@ -82,18 +82,24 @@ for (const [library, open] of Object.entries(LIBRARIES)) {
       assert.deepEqual([seen, await names(job)], [['lock-lost', 'lock-lost'], ['first']]);
     });
 
-    test('an attempt that the same worker has overtaken stores nothing', async (t) => {
+    test('an attempt that the same worker has overtaken stores nothing, and does not end the later one', async (t) => {
       const { name, add, work, ended } = open(t);
-      const [first, second] = [deferred(), deferred()];
+      const [overtaken, refused] = [deferred(), deferred()];
       let attempts = 0;
-      work(async (job) => {
-        if (++attempts === 2) return step(job, 'charge', () => (first.resolve(), second.promise));
+      async function later(job) {
+        await step(job, 'charge', () => (overtaken.resolve(), refused.promise));
+        return step(job, 'mail', () => 'sent');
+      }
+      const handle = async (job) => {
+        if (++attempts === 2) return later(job);
         await call(name, 'postpone', { id: job.id, delayMs: 5 });
-        await first.promise;
-        second.resolve(await step(job, 'charge', () => 'old').catch((error) => error.code));
-        await ended(job);
-      }, { concurrency: 2 });
-      assert.equal((await ended(await add({}))).result, 'lock-mismatch');
+        await overtaken.promise;
+        await step(job, 'charge', () => 'old');
+      };
+      // The library emits the refusal of the first attempt's report.
+      work(handle, { concurrency: 2 }).on('error', () => refused.resolve('new'));
+      const job = await ended(await add({}));
+      assert.deepEqual([job.result, (await call(name, 'steps', { id: job.id })).steps[0].result], ['sent', 'new']);
     });
 
     test('a repeated name is an error', async (t) => {

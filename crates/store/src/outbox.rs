@@ -20,9 +20,22 @@ pub trait Outbox: Send + Sync {
     /// their receipts are there.
     fn lease<'a>(&'a self, holder: &'a Holder, time: Duration) -> OutboxFuture<'a, Lease>;
 
-    /// Claims further rows, if the holder has the lease. Returns all rows that are claimed for its namespace at one moment, in the
-    /// order of their numbers. The claims are durable, and no row will get a lower number than these.
-    fn claim<'a>(&'a self, holder: &'a Holder) -> OutboxFuture<'a, Vec<Row>>;
+    /// Tells the holder of the lease that a server with another store wants it, too.
+    fn contest(&self) -> OutboxFuture<'_, ()>;
+
+    /// The lanes that have rows without an error. It writes nothing.
+    fn waiting(&self) -> OutboxFuture<'_, Vec<Lane>>;
+
+    /// Claims further rows of a lane, if the holder has the lease. Their numbers are above `floor`, and above all earlier ones.
+    ///
+    /// Returns all rows of the lane that are claimed for the holder's namespace at one moment, in the order of their numbers. The
+    /// claims are durable.
+    fn claim<'a>(
+        &'a self,
+        holder: &'a Holder,
+        lane: Lane,
+        floor: u64,
+    ) -> OutboxFuture<'a, Vec<Row>>;
 
     /// Deletes rows, or gives them their error and takes their number away.
     fn settle<'a>(&'a self, rows: &'a [Settled]) -> OutboxFuture<'a, ()>;
@@ -30,8 +43,23 @@ pub trait Outbox: Send + Sync {
     fn survey(&self) -> OutboxFuture<'_, Survey>;
 }
 
+/// Each lane is claimed and delivered by itself, so that a backlog in one does not delay the others. The numbers are stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Lane {
+    /// Also the rows of an unknown kind.
+    Jobs = 0,
+    Events = 1,
+    Workflows = 2,
+}
+
+impl Lane {
+    pub const ALL: [Self; 3] = [Self::Jobs, Self::Events, Self::Workflows];
+}
+
 /// One relay.
+#[derive(Clone)]
 pub struct Holder {
+    /// That of its node.
     pub id: Uuid,
     pub namespace_id: Uuid,
     /// Its name.
@@ -41,19 +69,19 @@ pub struct Holder {
 pub enum Lease {
     Held {
         outbox_id: String,
+        is_contested: bool,
     },
-    OfOtherNode,
-    /// With its name.
-    OfOtherNamespace(String),
+    /// With the id of the holder.
+    OfOther(Uuid),
 }
 
 #[derive(Clone)]
 pub struct Row {
     /// From 1.
     pub number: u64,
-    /// Both are JSON.
-    pub request: String,
-    pub data: String,
+    /// Both are JSON. A database with the encoding SQL_ASCII does not ensure that they are UTF-8.
+    pub request: Vec<u8>,
+    pub data: Vec<u8>,
     /// By the clock of the database.
     pub age: Duration,
 }
@@ -73,7 +101,7 @@ pub struct Survey {
     pub first_refused: Option<(i64, String)>,
 }
 
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum OutboxError {
     /// The database lacks the tables.
     #[error("{0}")]

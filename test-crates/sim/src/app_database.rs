@@ -5,7 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use store::outbox::{Holder, Lease, Outbox, OutboxError, OutboxFuture, Row, Settled, Survey};
+use serde_json::Value;
+use store::outbox::{Holder, Lane, Lease, Outbox, OutboxError, OutboxFuture, Row, Settled, Survey};
 use uuid::Uuid;
 
 use crate::faults::STORM;
@@ -22,7 +23,7 @@ pub(crate) struct AppDatabase(Shared<Tables>);
 #[derive(Default)]
 struct Tables {
     /// The committed rows by id. One that is not claimed has the number 0.
-    rows: BTreeMap<u64, Row>,
+    rows: BTreeMap<u64, (Lane, Row)>,
     last_id: u64,
     last_number: u64,
     /// With the end of its lease.
@@ -30,15 +31,18 @@ struct Tables {
 }
 
 impl AppDatabase {
-    /// Each row is a request and its data. The ids are taken at once, and the commit comes later.
-    pub(crate) async fn commit(&self, rows: Vec<(String, String)>) {
+    /// Each row is a request and its data, with its lane. The ids are taken at once, and the commit comes later.
+    pub(crate) async fn commit(&self, rows: Vec<(Lane, Value, Value)>) {
         let first = {
             let mut tables = self.0.lock();
             tables.last_id += rows.len() as u64;
             tables.last_id - rows.len() as u64
         };
         sleep(chance::one_of(&[0, 5, 300, 3_000])).await;
-        let row = |(request, data)| Row { number: 0, request, data, age: Duration::ZERO };
+        let row = |(lane, request, data): (Lane, Value, Value)| {
+            let (request, data) = (request.to_string().into(), data.to_string().into());
+            (lane, Row { number: 0, request, data, age: Duration::ZERO })
+        };
         self.0.lock().rows.extend((first..).zip(rows.into_iter().map(row)));
     }
 
@@ -62,26 +66,26 @@ impl AppDatabase {
 }
 
 impl Tables {
-    fn claim(&mut self, holder: Uuid) -> Vec<Row> {
-        let is_claimed = |row: &&Row| row.number > 0;
-        let before = self.rows.values().filter(is_claimed).count();
-        if before > 0 {
+    fn claim(&mut self, holder: Uuid, lane: Lane) -> Vec<Row> {
+        let of_lane = self.rows.values_mut().filter(|(its, _)| *its == lane).map(|(_, row)| row);
+        let (mut claimed, free): (Vec<_>, Vec<_>) = of_lane.partition(|row| row.number > 0);
+        if !claimed.is_empty() {
             trace::count("rows of the outbox that were delivered again");
         }
         let has_lease = self.holder.is_some_and(|(id, _)| id == holder);
-        let free = self.rows.values_mut().filter(|row| has_lease && row.number == 0);
-        for row in free.take(CLAIMED_MAX.saturating_sub(before)) {
+        let room = if has_lease { CLAIMED_MAX - claimed.len() } else { 0 };
+        for row in free.into_iter().take(room) {
             self.last_number += 1;
             row.number = self.last_number;
+            claimed.push(row);
         }
-        let mut claimed = Vec::from_iter(self.rows.values().filter(is_claimed).cloned());
         claimed.sort_by_key(|row| row.number);
-        claimed
+        claimed.into_iter().map(|row| row.clone()).collect()
     }
 
     fn settle(&mut self, Settled { number, error }: &Settled) {
         let before = self.rows.len();
-        self.rows.retain(|_, row| row.number != *number);
+        self.rows.retain(|_, (_, row)| row.number != *number);
         match error {
             Some(error) if self.rows.len() < before => {
                 trace::problem(format_args!("a row of the outbox is refused: {error}"));
@@ -100,16 +104,28 @@ impl Outbox for AppDatabase {
     fn lease<'a>(&'a self, holder: &'a Holder, time: Duration) -> OutboxFuture<'a, Lease> {
         Box::pin(self.statement(move |tables| {
             let now = scheduler::now();
-            if tables.holder.is_some_and(|(id, end)| id != holder.id && now < end) {
-                return Lease::OfOtherNode;
+            if let Some((id, _)) = tables.holder.filter(|(id, end)| *id != holder.id && now < *end)
+            {
+                return Lease::OfOther(id);
             }
             tables.holder = Some((holder.id, now + time.as_millis() as Millis));
-            Lease::Held { outbox_id: "app".to_owned() }
+            Lease::Held { outbox_id: "app".to_owned(), is_contested: false }
         }))
     }
 
-    fn claim<'a>(&'a self, holder: &'a Holder) -> OutboxFuture<'a, Vec<Row>> {
-        Box::pin(self.statement(|tables| tables.claim(holder.id)))
+    fn contest(&self) -> OutboxFuture<'_, ()> {
+        Box::pin(self.statement(|_| ()))
+    }
+
+    fn waiting(&self) -> OutboxFuture<'_, Vec<Lane>> {
+        Box::pin(self.statement(|tables| {
+            let has_rows = |lane: &Lane| tables.rows.values().any(|(its, _)| its == lane);
+            Lane::ALL.into_iter().filter(has_rows).collect()
+        }))
+    }
+
+    fn claim<'a>(&'a self, holder: &'a Holder, lane: Lane, _: u64) -> OutboxFuture<'a, Vec<Row>> {
+        Box::pin(self.statement(move |tables| tables.claim(holder.id, lane)))
     }
 
     fn settle<'a>(&'a self, rows: &'a [Settled]) -> OutboxFuture<'a, ()> {

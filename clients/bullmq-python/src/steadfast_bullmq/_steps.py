@@ -62,7 +62,7 @@ class Attempt:
         self._names.add(name)
 
     async def _run(self, name: str, function: StepFunction) -> Any:
-        named = self._lock | {"name": text(name)}
+        named = self._lock | {"name": name}
         begun = await self._call("beginStep", named)
         if "done" in begun:
             return begun["done"].get("result")
@@ -106,8 +106,8 @@ async def step(job: Job, name: str, function: StepFunction) -> Any:
         RefusedError: The worker has lost the job's lock.
         UnrecoverableError: The result is no JSON, or too large.
     """
-    if not isinstance(name, str) or not callable(function):
-        raise TypeError("A step needs a name and a function, as in step(job, 'charge', lambda step: charge(step.idempotency_key)).")
+    if not isinstance(name, str) or text(name) != name or not callable(function):
+        raise TypeError("A step needs a well-formed name and a function, as in step(job, 'charge', lambda step: charge(step.idempotency_key)).")
     # BullMQ makes a new job object for each attempt.
     if not hasattr(job, "_steadfast_attempt"):
         open_attempt = getattr(getattr(job, "backend", None), "open_attempt", None)

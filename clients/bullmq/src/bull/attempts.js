@@ -22,7 +22,7 @@ async function moveToCompleted(job, json, remove, ignoresLock, notFetch) {
   const session = sessionOf(queue);
   const fields = { id: text(job.id), keep: keepOf(remove), metricsMinutes: metricsMinutesOf(queue.metrics) };
   /** @param {object} [next] */
-  const complete = (next) => session.locks.end(fields.id, ignoresLock, (token) => session.reporter.call('complete', withJson({ token, next, ...fields }, 'result', json)));
+  const complete = (next) => session.locks.end(fields.id, ignoresLock, (token) => session.reporter.call('complete', withJson({ token, next, ...fields }, 'result', json)), job);
   try {
     if (!(notFetch || queue.paused || queue.closing || queue.limiter)) return (await session.taker().takeWith(complete)) ?? 0;
     await complete();
@@ -54,7 +54,7 @@ async function fail(job, error, delayMs, ignoresLock) {
     metricsMinutes: metricsMinutesOf(job.queue.metrics),
   };
   const retry = delayMs ? 'delayed' : 'retry';
-  await locks.end(fields.id, ignoresLock, (token) => reporter.call('fail', { ...fields, token })).catch(asBull(job.id, isFinal ? 'failed' : retry));
+  await locks.end(fields.id, ignoresLock, (token) => reporter.call('fail', { ...fields, token }), job).catch(asBull(job.id, isFinal ? 'failed' : retry));
 }
 
 /** @type {import('../adapter').Method} */
@@ -74,7 +74,7 @@ async function moveToDelayed(queue, jobId, timestamp, ignoresLock) {
 function adaptAttempts({ Job, scripts, backoffs }) {
   Job.prototype[OPEN_ATTEMPT] = function () {
     const session = adapts() ? sessionOf(this.queue) : undefined;
-    return session?.reporter.openAttempt(this, session.locks.tokenOf(text(this.id)), () => this.discard());
+    return session?.reporter.openAttempt(this, session.locks.ownTokenOf(this), () => this.discard());
   };
   override(scripts, () => ({
     moveToCompleted,

@@ -6,6 +6,7 @@
 const { createHash, randomUUID } = require('node:crypto');
 const clock = require('../clock');
 const { whole } = require('../convert');
+const { hasSteps } = require('../steps/of-job');
 
 const MANUAL = 'bull-lock:';
 const IGNORED_MAX = 1000;
@@ -26,6 +27,8 @@ class Locks {
   /** @type {Set<string>} The latest jobs that have ended with `ignoreLock`. Redis keeps their locks, so programs release them. */
   #ignored = new Set();
   #hasLockedManually = false;
+  /** @type {WeakMap<object, string>} The token with which each job object has come to its handler. */
+  #ofObjects = new WeakMap();
 
   /**
    * @param {any} queue
@@ -47,8 +50,29 @@ class Locks {
   }
 
   /** @param {string} id */
-  tokenOf(id) {
+  #tokenOf(id) {
     return this.#tokens.get(id) ?? this.#queue.token;
+  }
+
+  /** @param {{ id: string }} job Its handler begins. */
+  bind(job) {
+    this.#ofObjects.set(job, this.#tokenOf(job.id));
+  }
+
+  /** @param {{ id: string }} job */
+  ownTokenOf(job) {
+    return this.#ofObjects.get(job) ?? this.#tokenOf(job.id);
+  }
+
+  /**
+   * On Redis, a queue has one token, so an attempt that has lost its lock can report for a later one of the same queue. With steps,
+   * that would fail the later attempt with the error of the lost lock.
+   * @param {string} id
+   * @param {{ id: string }} [job]
+   */
+  #reportingToken(id, job) {
+    const token = this.#tokenOf(id);
+    return job && (hasSteps(job) || this.#attemptOf({ id, token })) ? this.ownTokenOf(job) : token;
   }
 
   /**
@@ -56,9 +80,10 @@ class Locks {
    * @param {string} id
    * @param {boolean} ignoresLock
    * @param {(token?: string) => Promise<any>} report
+   * @param {{ id: string }} [job] The object whose attempt ends.
    */
-  async end(id, ignoresLock, report) {
-    const token = this.tokenOf(id);
+  async end(id, ignoresLock, report, job) {
+    const token = this.#reportingToken(id, job);
     const attempt = this.#attemptOf({ id, token });
     if (attempt) await attempt.end();
     let isOver = true;
@@ -130,7 +155,7 @@ class Locks {
    * @param {number} durationMs
    */
   async #extendActive(id, durationMs) {
-    const lost = await this.#call('extend', { locks: [{ id, token: this.tokenOf(id) }], lockMs: whole(durationMs) });
+    const lost = await this.#call('extend', { locks: [{ id, token: this.#tokenOf(id) }], lockMs: whole(durationMs) });
     return lost.ids.length === 0;
   }
 

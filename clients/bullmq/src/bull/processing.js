@@ -67,6 +67,7 @@ const loop = (original) => ({
     return taken && this.nextJobFromJobData(...taken);
   },
   processJob(job, notFetch) {
+    if (job) sessionOf(this).locks.bind(job);
     const run = () => original.processJob.call(this, job, notFetch);
     return job ? sessionOf(this).taker().gate.pass(job.id, run) : run();
   },

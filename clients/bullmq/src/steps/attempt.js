@@ -2,7 +2,7 @@
 // The steps of one attempt of a job, in the process that has its lock (docs/reference/job-protocol.md#steps).
 const { createHash } = require('node:crypto');
 const clock = require('../clock');
-const { text, withJson } = require('../convert');
+const { withJson } = require('../convert');
 const { elapsed } = require('../hand-over');
 
 /** The server's limit. It only counts finished steps, so parallel ones would run before it refuses them. */
@@ -72,7 +72,7 @@ class Attempt {
     if (this.#keySeed && elapsed() < this.#provenUntil) {
       return { isDone: false, idempotencyKey: createHash('sha256').update(this.#keySeed + name).digest('hex').slice(0, 32) };
     }
-    const { done, idempotencyKey, keySeed, count } = await this.#call('beginStep', name, { ...this.#lock, name: text(name) });
+    const { done, idempotencyKey, keySeed, count } = await this.#call('beginStep', name, { ...this.#lock, name });
     if (count === 0) this.#keySeed = keySeed;
     if (!done) return { isDone: false, idempotencyKey };
     this.#finish(name);
@@ -81,7 +81,7 @@ class Attempt {
 
   /** @type {Steps['save']} */
   async save(name, json) {
-    const [fields, sentAt] = [{ ...this.#lock, name: text(name) }, elapsed()];
+    const [fields, sentAt] = [{ ...this.#lock, name }, elapsed()];
     await this.#call('saveStep', name, json === undefined ? { ...fields, isVoid: true } : withJson(fields, 'result', json));
     // A step that follows in this turn of the event loop needs no round trip for its check of the lock.
     this.#provenUntil = sentAt + PROOF_MS;

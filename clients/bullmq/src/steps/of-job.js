@@ -20,4 +20,7 @@ function attemptOf(job) {
   return attempt;
 }
 
-module.exports = { OPEN_ATTEMPT, attemptOf };
+/** @param {any} job */
+const hasSteps = (job) => job?.[ATTEMPT] !== undefined;
+
+module.exports = { OPEN_ATTEMPT, attemptOf, hasSteps };

@@ -2,7 +2,7 @@
 // The steps of a sandboxed processor. The worker's process has the lock, so the sandbox sends each call to it, over the channel that
 // the library has opened. Both libraries ignore messages with a command that they do not know.
 const threads = require('node:worker_threads');
-const { attemptOf } = require('./of-job');
+const { attemptOf, hasSteps } = require('./of-job');
 
 /** @typedef {import('./attempt').Steps} Steps */
 /** @typedef {{ cmd: string, ticket: number, call: number, method: keyof Steps, args: [string, string] }} Request */
@@ -30,25 +30,23 @@ async function answerOf(job, { method, args }) {
  * @param {(sent: any) => any} jobOf The job object for what the library sends to the sandbox.
  */
 function serveChild(child, jobOf) {
-  /** @type {Map<number, { job: any, hasSteps: boolean }>} */
+  /** @type {Map<number, unknown>} The jobs. */
   const tickets = new Map();
   const send = child.send.bind(child);
   let lastTicket = 0;
   child.send = (/** @type {any} */ message, /** @type {unknown[]} */ ...rest) => {
     if (!message?.job) return send(message, ...rest);
-    for (const [ticket, { job, hasSteps }] of tickets) if (!hasSteps || attemptOf(job).isIdle) tickets.delete(ticket);
-    tickets.set(++lastTicket, { job: jobOf(message.job), hasSteps: false });
+    for (const [ticket, job] of tickets) if (!hasSteps(job) || attemptOf(job).isIdle) tickets.delete(ticket);
+    tickets.set(++lastTicket, jobOf(message.job));
     return send({ ...message, job: { ...(message.job.toJSON?.() ?? message.job), [TICKET]: lastTicket } }, ...rest);
   };
   child.on('message', async (/** @type {Request} */ request) => {
     if (request?.cmd !== COMMAND) return;
-    const entry = tickets.get(request.ticket);
-    if (entry?.job) entry.hasSteps = true;
-    const answer = await answerOf(entry?.job, request);
+    const answer = await answerOf(tickets.get(request.ticket), request);
     // The sandbox may have died, which the library reports. Bull's takes a callback, and BullMQ's returns a promise.
     await Promise.allSettled([send({ cmd: COMMAND, call: request.call, ...answer }, () => undefined)]);
   });
-  child.on('exit', () => tickets.forEach(({ job, hasSteps }) => hasSteps && attemptOf(job).abandonAll()));
+  child.on('exit', () => tickets.forEach((job) => hasSteps(job) && attemptOf(job).abandonAll()));
 }
 
 /**

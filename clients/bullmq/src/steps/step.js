@@ -1,5 +1,6 @@
 'use strict';
 // Runs one step of a job, unless an earlier attempt has stored its result (docs/guides/job-steps.md).
+const { text } = require('../convert');
 const { attemptOf } = require('./of-job');
 const { stepsInSandbox } = require('./sandbox');
 
@@ -13,7 +14,7 @@ const parse = (json) => (json === undefined ? undefined : JSON.parse(json));
  * @param {(context: { idempotencyKey: string }) => unknown} run
  */
 async function step(job, name, run) {
-  if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > 1000) throw new TypeError('The name of a step must be a text of 1 to 1,000 bytes.');
+  if (typeof name !== 'string' || name === '' || text(name) !== name || Buffer.byteLength(name) > 1000) throw new TypeError('The name of a step must be a well-formed text of 1 to 1,000 bytes.');
   if (typeof run !== 'function') throw new TypeError(`The step "${name}" needs a function, as in step(job, name, () => work()).`);
   const steps = stepsInSandbox(job) ?? attemptOf(job);
   const begun = await steps.begin(name);

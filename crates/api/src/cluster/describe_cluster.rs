@@ -25,7 +25,8 @@ pub(crate) async fn handle(
     let node = &frontend.node;
     if request.sites_only {
         let sites = node.sites();
-        let problems = sites.iter().flat_map(sites::problems).collect();
+        let problems =
+            sites.iter().flat_map(sites::problems).chain(frontend.outbox.all()).collect();
         let is_cluster = node.peers.is_some();
         return Ok(DescribeClusterResponse { is_cluster, sites, problems, ..Default::default() });
     }

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::jobs::api::{Batch, Operation, Outcome, outcome};
+use engine::jobs::api::operation::Kind;
+use engine::jobs::api::{Batch, Operation, Outcome, Relay, outcome};
 use engine::jobs::request::OWN_SESSION;
 use engine::jobs::{Refusal, set_of};
 use futures_util::future::{join_all, join3};
@@ -24,11 +25,11 @@ use crate::{Frontend, WireError};
 const CALL_BYTES: usize = 1 << 20;
 /// A receiver rewrites its receipts for each event and for each answer of a workflow, so these calls have fewer rows.
 const CALL_ROWS: usize = 200;
-/// After this time, rows for workflows wait for the next round, so that they hold no jobs up.
+/// After this time, rows for workflows wait for the next round, so that a workflow that does not answer holds no other up.
 const WORKFLOW_TIME: Duration = Duration::from_millis(50);
 const ANSWER_PAUSE: Duration = Duration::from_millis(2);
 
-const NO_RECEIPT: &str = "this row was deleted before, so its work has probably been accepted; was the database restored?";
+const NO_RECEIPT: &str = "the server may have accepted this row before, and no longer has its receipt, as after a restore of this database";
 
 /// Rows that it does not settle stay claimed, and are delivered again.
 #[derive(Default)]
@@ -71,7 +72,7 @@ pub(super) struct Delivery<'d> {
 }
 
 impl Delivery<'_> {
-    /// `rows` are all that are claimed, in the order of their numbers.
+    /// `rows` are all that are claimed in a lane, in the order of their numbers.
     pub(super) async fn deliver(&self, rows: Vec<Row>) -> Delivered {
         let mut all = Delivered::default();
         let mut sets = BTreeMap::<String, Vec<Operation>>::new();
@@ -136,7 +137,7 @@ impl Delivery<'_> {
             };
             let before = delivered.settled.len();
             for (line, outcome) in lines.iter_mut().zip(outcomes) {
-                if delivered.note(line[0].number, outcome) {
+                if delivered.note(line[0].number, with_workflow(&line[0], outcome)) {
                     line.pop_front();
                 }
             }
@@ -205,6 +206,18 @@ impl Delivery<'_> {
         };
         Ok(call(self.frontend, request).await?.ids)
     }
+}
+
+/// A workflow's refusal does not name it.
+fn with_workflow(asked: &Operation, mut outcome: Outcome) -> Outcome {
+    if let (Some(Kind::Relay(Relay { to: Some(to), .. })), Some(outcome::Kind::Refusal(refusal))) =
+        (&asked.kind, &mut outcome.kind)
+        && ![Refusal::AnswerFull, Refusal::Confirmed].iter().any(|own| *refusal == own.into())
+    {
+        refusal.message =
+            format!("workflow {}: {}", text::cut(&to.workflow_id, 100), refusal.message);
+    }
+    outcome
 }
 
 /// Splits items into calls.

@@ -1,6 +1,6 @@
 //! The relay: it drains the transactional outbox in an application's database (docs/internals/outbox.md).
 //!
-//! - `relay`: the loop, which claims rows, has them delivered, and deletes them.
+//! - `relay`: keeps the lease, and polls. `round`: claims the rows of a lane, has them delivered, and deletes them.
 //! - `request`: reads a row. `delivery`: makes the calls of this API for rows, so that each takes effect once.
 //! - `problems`: what an operator should know.
 //!
@@ -10,6 +10,7 @@ mod delivery;
 mod problems;
 mod relay;
 mod request;
+mod round;
 
-pub use self::problems::{Problems, REASONS};
+pub use self::problems::{Problems, REASONS, of_error as problem_of_error};
 pub use self::relay::{Settings, drain};

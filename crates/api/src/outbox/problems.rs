@@ -35,10 +35,10 @@ fn critical(reason: &str, summary: String, advice: &str) -> ClusterProblem {
     ClusterProblem { is_critical: true, ..ClusterProblem::new(reason, summary, advice) }
 }
 
-pub(super) fn of_error(place: &str, error: &OutboxError) -> ClusterProblem {
+pub fn of_error(place: &str, error: &OutboxError) -> ClusterProblem {
     let advice = match error {
         OutboxError::Missing(_) => {
-            "Apply the migration that `steadfast outbox sql` prints to that database."
+            "Apply the migration that `steadfast outbox sql` prints to that database. If the URL has ?schema=, the command needs the same --schema."
         }
         OutboxError::Other(_) => {
             "Its rows wait, and none is lost. Check the database and --outbox."
@@ -57,10 +57,15 @@ pub(super) fn of_missing_namespace(name: &str) -> ClusterProblem {
     )
 }
 
-pub(super) fn of_other_namespace(place: &str, name: &str) -> ClusterProblem {
-    let summary =
-        format!("Another server drains the outbox in {place}, into its namespace {name}.");
-    critical(SHARED, summary, "Only one of them gets the work. Remove --outbox from the other one.")
+pub(super) fn of_sharing(place: &str) -> ClusterProblem {
+    let summary = format!(
+        "A server with another store, or with a copy of this one, has the same outbox in {place}."
+    );
+    critical(
+        SHARED,
+        summary,
+        "Each row goes to only one of the two. Remove --outbox from the wrong one, or give it --trial.",
+    )
 }
 
 /// `obstacle` is why the last rows were not delivered.
@@ -73,7 +78,7 @@ pub(super) fn of_survey(
         let age = text::duration::precise(Duration::from_secs(age.as_secs()));
         let advice = match obstacle {
             Some(why) => format!("No row is lost. The server cannot accept them now: {why}."),
-            None => "No row is lost. They come faster than the server accepts them, or it has been away.".to_owned(),
+            None => "No row is lost. They come faster than the server accepts them, it has been away, or a transaction has locked a row.".to_owned(),
         };
         ClusterProblem::new(BACKLOG, format!("The oldest row of the outbox has waited for {age}."), advice)
     });
@@ -81,7 +86,7 @@ pub(super) fn of_survey(
         let (count, error) = (survey.refused, text::cut(error, 300).replace(char::is_control, " "));
         let rows = if count == 1 { "1 row".to_owned() } else { format!("{count} rows") };
         let summary = format!("The server has refused {rows} of the outbox. Row {id}: {error}.");
-        let advice = "Their work has not begun. In the outbox's table, set `error` to NULL to try a row again, or delete it.";
+        let advice = "Read the column `error` of each row, and then retry or delete it. `steadfast runbook outbox` says how.";
         ClusterProblem::new(ROWS_REFUSED, summary, advice)
     });
     backlog.into_iter().chain(refused).collect()

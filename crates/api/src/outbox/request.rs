@@ -5,11 +5,15 @@ use std::time::Duration;
 use engine::jobs::api::operation::Kind;
 use engine::jobs::api::{Backoff, Json, Keep, NewJob, Operation, Relay, Then};
 use serde::Deserialize;
+use serde::de::Error as _;
 use serde_json::value::RawValue;
 use store::outbox::Row;
 
 /// The set of this queue has the receipts of all rows for workflows. The queue itself never exists.
 const RELAY_QUEUE: &str = "{steadfast-outbox}";
+
+/// The API refuses a call with too many messages, and that would hold up the other rows of the call.
+const ARGUMENTS_MAX: usize = 100;
 
 /// The column `request`, as the functions of the migration write it. A role may also insert rows itself, so nothing else is accepted.
 #[derive(Deserialize)]
@@ -47,16 +51,20 @@ pub(super) enum Request {
 impl Request {
     pub(super) fn of(row: Row) -> Result<Self, serde_json::Error> {
         let Row { number, request, data, age } = row;
+        let data = String::from_utf8(data).map_err(serde_json::Error::custom)?;
         let operation =
             |queue, kind| Operation { queue, number, is_repeat: false, kind: Some(kind) };
         let relay = |to: Then| {
             let arguments: Vec<&RawValue> = serde_json::from_str(&data)?;
+            if arguments.len() > ARGUMENTS_MAX {
+                return Err(serde_json::Error::custom("it has too many arguments"));
+            }
             let arguments = arguments.iter().map(|it| Json { text: it.get().to_owned() }).collect();
             let id = to.workflow_id.clone();
             let kind = Kind::Relay(Relay { to: Some(to), arguments });
             Ok(Self::Workflow(id, operation(RELAY_QUEUE.to_owned(), kind)))
         };
-        match serde_json::from_str(&request)? {
+        match serde_json::from_slice(&request)? {
             Written::AddJob(job) => {
                 Ok(Self::Job(operation(job.queue.clone(), Kind::Add(job.with(data, age)))))
             }

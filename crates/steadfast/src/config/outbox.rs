@@ -19,7 +19,7 @@ pub(crate) struct OutboxFlags {
     outbox: Option<Secret>,
 
     /// The namespace that gets the work of --outbox. Default: default.
-    #[arg(long, env = "STEADFAST_OUTBOX_NAMESPACE", value_name = "NAME", requires = "outbox")]
+    #[arg(long, env = "STEADFAST_OUTBOX_NAMESPACE", value_name = "NAME")]
     outbox_namespace: Option<String>,
 }
 

@@ -32,6 +32,7 @@ const RARE_COMMANDS: &[&str] = &[
     "quota",
     "site",
     "cold",
+    "outbox",
     "mcp",
     "retention",
     "completions",

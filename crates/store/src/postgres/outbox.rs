@@ -12,38 +12,47 @@ use super::connection::{Connection, Purpose};
 use super::failure::Failure;
 use super::primary;
 use super::statement::Bound;
-use crate::outbox::{Holder, Lease, Outbox, OutboxError, OutboxFuture, Row, Settled, Survey};
+use crate::outbox::{Holder, Lane, Lease, Outbox, OutboxError, OutboxFuture, Row, Settled, Survey};
 
-/// A holder whose lease has ended may still claim rows. Such a claim changes the row of the lease, and then no takeover with an earlier
-/// snapshot succeeds, so a takeover sees all claims.
+/// A holder whose lease has ended may still claim rows. Such a claim changes `last_number`, and then no takeover with an earlier
+/// snapshot succeeds, so a takeover sees all claims. A lease that ends too far ahead is from before the clock was set back.
 const LEASE: &str = "\
-    WITH before AS (SELECT * FROM outbox_lease), \
-    taken AS (UPDATE outbox_lease SET holder = $1, namespace_id = $2, namespace = $3, \
-        ends_at = clock_timestamp() + $4 * interval '1 millisecond' \
-        WHERE (holder = $1 OR ends_at < statement_timestamp()) AND last_number = (SELECT last_number FROM before) RETURNING id), \
+    WITH before AS (SELECT *, $4 * interval '1 millisecond' AS length FROM outbox_lease), \
+    taken AS (UPDATE outbox_lease AS it SET holder = $1, namespace_id = $2, namespace = $3, ends_at = clock_timestamp() + length \
+        FROM before WHERE it.last_number = before.last_number \
+        AND (it.holder = $1 OR it.ends_at NOT BETWEEN statement_timestamp() AND clock_timestamp() + 2 * length) RETURNING it.id), \
     orphans AS (UPDATE outbox SET number = NULL, \
         error = 'another server has claimed this row for its namespace ' || before.namespace || ', and may have accepted it' \
         FROM before, taken WHERE number IS NOT NULL AND before.namespace_id <> $2) \
-    SELECT id::text, EXISTS (SELECT FROM taken), CASE WHEN namespace_id <> $2 THEN namespace END FROM before";
+    SELECT EXISTS (SELECT FROM taken), id::text, contested_at BETWEEN clock_timestamp() - 2 * length AND clock_timestamp(), \
+        coalesce(holder, id) FROM before";
 
-/// An idle relay only sends this, which writes nothing.
-const HAS_ROWS: &str = "SELECT EXISTS (SELECT FROM outbox WHERE error IS NULL)";
+const CONTEST: &str = "UPDATE outbox_lease SET contested_at = clock_timestamp()";
 
-/// The lock on the row of the lease makes numbers visible in their order. They begin at the clock's microseconds, so that they also
-/// grow after a restore of the database. At most 1,000 rows are claimed at a time, and a claim adds about 4 MiB to at most 16.
+const WAITING: &str = "\
+    SELECT ARRAY(SELECT wanted FROM generate_series(0, 2) AS wanted \
+        WHERE (SELECT id FROM outbox WHERE error IS NULL AND lane = wanted ORDER BY id LIMIT 1) IS NOT NULL)";
+
+/// `coalesce` keeps the planner to the indexes that go by id.
+///
+/// The lock on the row of the lease makes numbers visible in their order. A locked row is waited for, because to skip it would
+/// change the order. A lane has at most 1,000 claimed rows, and a claim adds about 4 MiB to at most 8.
 const CLAIM: &str = "\
-    WITH claimed AS (SELECT count(*) AS count, coalesce(sum(size), 0) AS size FROM outbox WHERE number IS NOT NULL), \
-    free AS (SELECT id, size FROM outbox WHERE error IS NULL AND number IS NULL ORDER BY id \
-        LIMIT (SELECT CASE WHEN size < 16777216 THEN greatest(1000 - count, 0) ELSE 0 END FROM claimed) FOR UPDATE SKIP LOCKED), \
+    WITH claimed AS (SELECT count(*) AS count, coalesce(sum(size), 0) AS size FROM outbox WHERE number IS NOT NULL AND lane = $2), \
+    free AS (SELECT id, size FROM outbox WHERE error IS NULL AND lane = $2 AND coalesce(number, 0) = 0 ORDER BY id \
+        LIMIT (SELECT CASE WHEN size < 8388608 THEN greatest(1000 - count, 0) ELSE 0 END FROM claimed)), \
     next AS (SELECT id, row_number() OVER by_id AS place, sum(size) OVER by_id - size AS before FROM free WINDOW by_id AS (ORDER BY id)), \
-    lease AS (UPDATE outbox_lease SET last_number = greatest(last_number, (extract(epoch FROM clock_timestamp()) * 1e6)::bigint) + 1000 \
-        WHERE holder = $1 AND EXISTS (SELECT FROM free) RETURNING last_number - 1000 AS base) \
+    lease AS (UPDATE outbox_lease SET last_number = greatest(last_number, $3) + (SELECT count(*) FROM free) \
+        WHERE holder = $1 AND EXISTS (SELECT FROM free) RETURNING last_number - (SELECT count(*) FROM free) AS base) \
     UPDATE outbox SET number = (SELECT base FROM lease) + place FROM next \
-    WHERE outbox.id = next.id AND before < 4194304 AND EXISTS (SELECT FROM lease)";
+    WHERE outbox.id = next.id AND coalesce(number, 0) = 0 AND coalesce(error, '') = '' AND before < 4194304 AND EXISTS (SELECT FROM lease)";
 
+/// Texts are read as bytes, because one that is no UTF-8 would fail the statement.
 const CLAIMED: &str = "\
-    SELECT number, request::text, data::text, extract(epoch FROM clock_timestamp() - created_at)::float8 FROM outbox \
-    WHERE number IS NOT NULL AND EXISTS (SELECT FROM outbox_lease WHERE namespace_id = $1) ORDER BY number";
+    SELECT number, convert_to(request::text, encoding), convert_to(data::text, encoding), \
+        extract(epoch FROM clock_timestamp() - created_at)::float8 \
+    FROM outbox, (SELECT CASE getdatabaseencoding() WHEN 'SQL_ASCII' THEN 'SQL_ASCII' ELSE 'UTF8' END::name AS encoding) AS wanted \
+    WHERE number IS NOT NULL AND lane = $2 AND EXISTS (SELECT FROM outbox_lease WHERE namespace_id = $1) ORDER BY number";
 
 const SETTLE: &str = "\
     WITH accepted AS (DELETE FROM outbox WHERE number = ANY ($1)) \
@@ -51,9 +60,14 @@ const SETTLE: &str = "\
     WHERE outbox.number = refused.number";
 
 const SURVEY: &str = "\
-    SELECT (SELECT extract(epoch FROM clock_timestamp() - created_at)::float8 FROM outbox WHERE error IS NULL ORDER BY id LIMIT 1), \
+    SELECT row_security_active('outbox') OR row_security_active('outbox_lease'), \
+        (SELECT extract(epoch FROM clock_timestamp() - min(created_at))::float8 FROM generate_series(0, 2) AS wanted, \
+            LATERAL (SELECT created_at FROM outbox WHERE error IS NULL AND lane = wanted ORDER BY id LIMIT 1) AS oldest), \
         (SELECT count(*) FROM outbox WHERE error IS NOT NULL), first.id, first.error \
     FROM (SELECT) AS one LEFT JOIN (SELECT id, error FROM outbox WHERE error IS NOT NULL ORDER BY id LIMIT 1) AS first ON true";
+
+const HIDDEN_ROWS: &str =
+    "row-level security may hide rows from this role; let it own the tables, or give it BYPASSRLS";
 
 /// Whether a URL can name this schema.
 pub fn is_schema_name(name: &str) -> bool {
@@ -100,7 +114,9 @@ impl PostgresOutbox {
         bound: &[Bound<'_>],
     ) -> Result<tokio_postgres::Row, OutboxError> {
         let row = self.query(text, bound).await?.pop();
-        row.ok_or_else(|| OutboxError::Missing("the table outbox_lease is empty".to_owned()))
+        row.ok_or_else(|| {
+            OutboxError::Missing("this role sees no row in the table outbox_lease".to_owned())
+        })
     }
 }
 
@@ -119,21 +135,40 @@ impl Outbox for PostgresOutbox {
                 (&millis, Type::FLOAT8),
             ];
             let row = self.query_one(LEASE, &bound).await?;
-            Ok(match (row.try_get(1)?, row.try_get(2)?) {
-                (true, _) => Lease::Held { outbox_id: row.try_get(0)? },
-                (false, Some(name)) => Lease::OfOtherNamespace(name),
-                (false, None) => Lease::OfOtherNode,
+            Ok(match row.try_get(0)? {
+                true => Lease::Held { outbox_id: row.try_get(1)?, is_contested: row.try_get(2)? },
+                false => Lease::OfOther(row.try_get(3)?),
             })
         })
     }
 
-    fn claim<'a>(&'a self, holder: &'a Holder) -> OutboxFuture<'a, Vec<Row>> {
+    fn contest(&self) -> OutboxFuture<'_, ()> {
+        Box::pin(async move { Ok(self.query(CONTEST, &[]).await.map(drop)?) })
+    }
+
+    fn waiting(&self) -> OutboxFuture<'_, Vec<Lane>> {
         Box::pin(async move {
-            if !self.query_one(HAS_ROWS, &[]).await?.try_get(0)? {
-                return Ok(Vec::new());
-            }
-            self.query(CLAIM, &[(&holder.id, Type::UUID)]).await?;
-            let rows = self.query(CLAIMED, &[(&holder.namespace_id, Type::UUID)]).await?;
+            let numbers: Vec<i32> = self.query_one(WAITING, &[]).await?.try_get(0)?;
+            Ok(Lane::ALL.into_iter().filter(|lane| numbers.contains(&(*lane as i32))).collect())
+        })
+    }
+
+    fn claim<'a>(
+        &'a self,
+        holder: &'a Holder,
+        lane: Lane,
+        floor: u64,
+    ) -> OutboxFuture<'a, Vec<Row>> {
+        Box::pin(async move {
+            let (lane, floor) = (lane as i32, floor.cast_signed());
+            self.query(
+                CLAIM,
+                &[(&holder.id, Type::UUID), (&lane, Type::INT4), (&floor, Type::INT8)],
+            )
+            .await?;
+            let rows = self
+                .query(CLAIMED, &[(&holder.namespace_id, Type::UUID), (&lane, Type::INT4)])
+                .await?;
             let read = |row: &tokio_postgres::Row| {
                 let (number, age) =
                     (row.try_get::<_, i64>(0)?.cast_unsigned(), age(row.try_get(3)?));
@@ -165,10 +200,13 @@ impl Outbox for PostgresOutbox {
     fn survey(&self) -> OutboxFuture<'_, Survey> {
         Box::pin(async move {
             let row = self.query_one(SURVEY, &[]).await?;
+            if row.try_get(0)? {
+                return Err(OutboxError::Other(HIDDEN_ROWS.to_owned()));
+            }
             Ok(Survey {
-                oldest_age: row.try_get::<_, Option<f64>>(0)?.map(age),
-                refused: row.try_get::<_, i64>(1)?.cast_unsigned(),
-                first_refused: row.try_get::<_, Option<_>>(2)?.zip(row.try_get::<_, Option<_>>(3)?),
+                oldest_age: row.try_get::<_, Option<f64>>(1)?.map(age),
+                refused: row.try_get::<_, i64>(2)?.cast_unsigned(),
+                first_refused: row.try_get::<_, Option<_>>(3)?.zip(row.try_get::<_, Option<_>>(4)?),
             })
         })
     }

@@ -4,36 +4,48 @@
 
 CREATE SCHEMA IF NOT EXISTS @schema@;
 
-CREATE TABLE IF NOT EXISTS @schema@.outbox (
-    id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-    created_at timestamptz NOT NULL DEFAULT clock_timestamp(),
-    request jsonb NOT NULL,
-    data jsonb NOT NULL,
-    size integer GENERATED ALWAYS AS (octet_length(request::text) + octet_length(data::text)) STORED
-        CONSTRAINT outbox_row_has_at_most_8_mib CHECK (size <= 8388608),
-    -- The server sets it while it delivers the row. Never change it.
-    number bigint CHECK (number > 0),
-    -- Why the server has refused the row. Set it to NULL to try again.
-    error text,
-    CHECK (number IS NULL OR error IS NULL)
-) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000, vacuum_truncate = false);
+-- CREATE INDEX IF NOT EXISTS would wait for open transactions, and block new ones meanwhile.
+DO $$
+BEGIN
+    IF to_regclass('@schema@.outbox') IS NOT NULL THEN
+        RETURN;
+    END IF;
 
-CREATE INDEX IF NOT EXISTS outbox_waiting ON @schema@.outbox (id) WHERE error IS NULL;
-CREATE INDEX IF NOT EXISTS outbox_refused ON @schema@.outbox (id) WHERE error IS NOT NULL;
-CREATE UNIQUE INDEX IF NOT EXISTS outbox_claimed ON @schema@.outbox (number) WHERE number IS NOT NULL;
+    CREATE TABLE @schema@.outbox (
+        id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+        created_at timestamptz NOT NULL DEFAULT clock_timestamp() CHECK (isfinite(created_at)),
+        request jsonb NOT NULL,
+        data jsonb NOT NULL,
+        size integer GENERATED ALWAYS AS (octet_length(request::text) + octet_length(data::text)) STORED
+            CONSTRAINT outbox_row_has_at_most_8_mib CHECK (size <= 8388608),
+        -- Jobs, events and workflows do not wait for each other.
+        lane integer GENERATED ALWAYS AS (
+            CASE request ->> 'kind' WHEN 'send_event' THEN 1 WHEN 'start_workflow' THEN 2 WHEN 'signal' THEN 2 ELSE 0 END
+        ) STORED,
+        -- The server sets it while it delivers the row. Never change it.
+        number bigint CHECK (number > 0),
+        -- Why the server has refused the row. Set it to NULL to try again.
+        error text CHECK (error <> ''),
+        CHECK (number IS NULL OR error IS NULL)
+    ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000, vacuum_truncate = false);
 
--- One row: which node drains the outbox.
-CREATE TABLE IF NOT EXISTS @schema@.outbox_lease (
-    is_only boolean PRIMARY KEY DEFAULT true CHECK (is_only),
-    id uuid NOT NULL DEFAULT gen_random_uuid(),
-    holder uuid,
-    namespace_id uuid,
-    namespace text,
-    ends_at timestamptz NOT NULL DEFAULT '-infinity',
-    last_number bigint NOT NULL DEFAULT 0
-);
+    CREATE INDEX outbox_waiting ON @schema@.outbox (lane, id) WHERE error IS NULL;
+    CREATE INDEX outbox_refused ON @schema@.outbox (id) WHERE error IS NOT NULL;
+    CREATE UNIQUE INDEX outbox_claimed ON @schema@.outbox (number) WHERE number IS NOT NULL;
 
-INSERT INTO @schema@.outbox_lease DEFAULT VALUES ON CONFLICT DO NOTHING;
+    -- One row: which node drains the outbox.
+    CREATE TABLE @schema@.outbox_lease (
+        is_only boolean PRIMARY KEY DEFAULT true CHECK (is_only),
+        id uuid NOT NULL DEFAULT gen_random_uuid(),
+        holder uuid,
+        namespace_id uuid,
+        namespace text,
+        ends_at timestamptz NOT NULL DEFAULT '-infinity',
+        contested_at timestamptz NOT NULL DEFAULT '-infinity',
+        last_number bigint NOT NULL DEFAULT 0
+    );
+    INSERT INTO @schema@.outbox_lease DEFAULT VALUES;
+END $$;
 
 CREATE OR REPLACE FUNCTION @schema@.outbox_require(holds boolean, message text) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -56,6 +68,12 @@ BEGIN
         PERFORM @schema@.outbox_require(false, format('%s must be from %s to %s', argument, lowest, highest));
     END IF;
     RETURN ceil(value);
+END $$;
+
+CREATE OR REPLACE FUNCTION @schema@.outbox_arguments(arguments jsonb[]) RETURNS jsonb LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM @schema@.outbox_require(coalesce(cardinality(arguments), 0) <= 100, 'a call may have 100 arguments');
+    RETURN to_jsonb(coalesce(arguments, '{}'));
 END $$;
 
 CREATE OR REPLACE FUNCTION @schema@.outbox_insert(request jsonb, data jsonb) RETURNS bigint LANGUAGE plpgsql AS $$
@@ -82,6 +100,10 @@ CREATE OR REPLACE FUNCTION @schema@.add_job(
     keep_failed bigint DEFAULT NULL
 ) RETURNS bigint LANGUAGE plpgsql AS $$
 BEGIN
+    -- As in BullMQ: the job would count as a duplicate of one that has got this number automatically.
+    IF job_id ~ '^[0-9]+$' THEN
+        PERFORM @schema@.outbox_require(false, format('job_id must not be a whole number; add a prefix, as in order-%s', job_id));
+    END IF;
     RETURN @schema@.outbox_insert(jsonb_build_object(
         'kind', 'add_job',
         'queue', @schema@.outbox_name('queue', queue),
@@ -107,7 +129,7 @@ BEGIN
         'workflow_type', @schema@.outbox_name('workflow_type', workflow_type),
         'workflow_id', @schema@.outbox_name('workflow_id', workflow_id),
         'task_queue', @schema@.outbox_name('task_queue', task_queue)
-    ), to_jsonb(coalesce(arguments, '{}')));
+    ), @schema@.outbox_arguments(arguments));
 END $$;
 
 CREATE OR REPLACE FUNCTION @schema@.signal(workflow_id text, signal text, VARIADIC arguments jsonb[] DEFAULT '{}')
@@ -117,7 +139,7 @@ BEGIN
         'kind', 'signal',
         'workflow_id', @schema@.outbox_name('workflow_id', workflow_id),
         'signal', @schema@.outbox_name('signal', signal)
-    ), to_jsonb(coalesce(arguments, '{}')));
+    ), @schema@.outbox_arguments(arguments));
 END $$;
 
 CREATE OR REPLACE FUNCTION @schema@.send_event(name text, data jsonb DEFAULT '{}', event_id text DEFAULT NULL)

@@ -67,8 +67,11 @@ fn health(view: &View, cluster: &DescribeClusterResponse) -> Markup {
         Some(_) => ("is-warn", "s-stuck"),
         None => ("is-ok", "s-ok"),
     };
-    let help = worst
-        .map(|it| if cluster.is_cluster { Runbook::for_cluster(it) } else { Runbook::FullDisk });
+    // A single server has no node that could fail, but its disk can.
+    let help = worst.map(Runbook::for_cluster).map(|help| match help {
+        Runbook::FailingNode if !cluster.is_cluster => Runbook::FullDisk,
+        other => other,
+    });
     html! {
         section class={ "why " (class) } id="health" data-live {
             p.why-say {

@@ -12,6 +12,7 @@ use proto::temporal::api::workflowservice::v1::{
     GetWorkflowExecutionHistoryRequest, RegisterNamespaceRequest,
 };
 use serde_json::{Value, json};
+use store::outbox::Lane;
 
 use super::sdk::Sdk;
 use crate::app_database::AppDatabase;
@@ -122,14 +123,17 @@ impl Application {
     }
 }
 
-fn rows_of(mark: &str) -> Vec<(String, String)> {
+fn rows_of(mark: &str) -> Vec<(Lane, Value, Value)> {
     let start = json!({"kind": "start_workflow", "workflow_type": "T", "workflow_id": mark, "task_queue": "q"});
-    let signal = |name| (json!({"kind": "signal", "workflow_id": mark, "signal": name}), json!([]));
-    let job = |queue| (json!({"kind": "add_job", "queue": queue, "name": mark}), json!({}));
-    let event = (json!({"kind": "send_event", "name": EVENT}), json!({"mark": mark}));
-    let all =
-        [(start, json!([])), event].into_iter().chain(SIGNALS.map(signal)).chain(QUEUES.map(job));
-    all.map(|(request, data)| (request.to_string(), data.to_string())).collect()
+    let signal = |name| json!({"kind": "signal", "workflow_id": mark, "signal": name});
+    let of_workflow = [start]
+        .into_iter()
+        .chain(SIGNALS.map(signal))
+        .map(|request| (Lane::Workflows, request, json!([])));
+    let job =
+        |queue| (Lane::Jobs, json!({"kind": "add_job", "queue": queue, "name": mark}), json!({}));
+    let event = (Lane::Events, json!({"kind": "send_event", "name": EVENT}), json!({"mark": mark}));
+    of_workflow.chain(QUEUES.map(job)).chain([event]).collect()
 }
 
 fn compare(what: &str, mut found: Vec<String>, committed: &[String]) {

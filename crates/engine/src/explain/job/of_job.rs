@@ -81,9 +81,15 @@ fn ended(job: &Job, queue: &JobQueue, chain: Option<&Chain>) -> Option<Finding> 
         }
         None => {
             let attempts = counted(job.attempts_made.max(1), "attempt");
+            let again = match job.steps {
+                None => "Its handler runs again from the beginning.".to_owned(),
+                Some(count) => {
+                    format!("Its handler skips the {}.", counted(count, "finished step"))
+                }
+            };
             let todo = say("Fix the cause.")
                 .strong()
-                .text(" Then retry the failed job. Its handler runs again from the beginning.");
+                .text(&format!(" Then retry the failed job. {again}"));
             let sentence = say(&format!("It failed after {attempts}: ")).code(job.error()).strong();
             let timeout = queue.described.settings.as_ref().and_then(|it| it.timeout_ms).map(|_| {
                 say("A handler goes on after the queue's timeout, so it may have done its work.")

@@ -1,7 +1,7 @@
 //! `steadfast doctor`: would a server start here, and is the one that runs well? It changes nothing.
 //!
 //! `facts` and `ask` gather the facts, and `rules` decides what they mean. `database` has the rules for PostgreSQL,
-//! `keyspace` checks Cassandra, `cold` the buckets, and `memory` the memory limit.
+//! `keyspace` checks Cassandra, `cold` the buckets, `outbox` the application's database, and `memory` the memory limit.
 
 mod ask;
 mod cold;
@@ -9,6 +9,7 @@ mod database;
 mod facts;
 mod keyspace;
 mod memory;
+mod outbox;
 mod rules;
 
 use std::fmt::Write;
@@ -72,7 +73,9 @@ pub(super) async fn examine(flags: &Doctor) -> Vec<Finding> {
     let facts = facts::gather(flags).await;
     let newer = Vec::from_iter(check_levels(flags).await.err().map(Finding::of_newer_data));
     let memory = memory::findings(flags, &facts).await;
-    [newer, rules::findings(&facts), memory, cold::findings(&flags.dev, &facts).await].concat()
+    let (cold, outbox) =
+        (cold::findings(&flags.dev, &facts).await, outbox::findings(&flags.dev).await);
+    [newer, rules::findings(&facts), memory, cold, outbox].concat()
 }
 
 /// `keyspace` does this for Cassandra.
