@@ -123,8 +123,10 @@ class Connection {
 
   /** Says that handlers begin the jobs with these tokens. It is on its way before one of them can block the thread. */
   begin(tokens) {
-    this.#flush();
-    this.#link.send(`{"begun":${JSON.stringify(tokens)},"calls":[]}`);
+    // The reports of earlier jobs must not wait for that handler either. One write for both saves a system call for each job.
+    const begun = `"begun":${JSON.stringify(tokens)},`;
+    if (this.#outbox.length > 0) this.#flush(begun);
+    else this.#link.send(`{${begun}"calls":[]}`);
   }
 
   /** The open calls with this patience no longer wait for ever, or only those of them with one of these operations. */
@@ -145,11 +147,11 @@ class Connection {
     if (this.#outbox.length >= this.#flushAt) this.#flush();
   }
 
-  #flush() {
+  #flush(begun = '') {
     if (this.#outbox.length === 0) return;
     const confirmed = (this.#unconfirmed.values().next().value ?? this.#lastId + 1) - 1;
     const now = this.#outboxNow === undefined ? '' : `"now":${this.#outboxNow},`;
-    this.#link.send(`{"confirmed":${confirmed},${now}"calls":[${this.#outbox.join(',')}]}`);
+    this.#link.send(`{"confirmed":${confirmed},${now}${begun}"calls":[${this.#outbox.join(',')}]}`);
     this.#outbox = [];
     this.#outboxLength = 0;
   }
