@@ -115,13 +115,13 @@ pub(super) fn owned_rows(
     let Some(number) = number_of(conn, owner)? else {
         return Ok(vec![Vec::new(); query.ranges.len()]);
     };
-    // With a parameter for the limit, SQLite would plan the statement again for each value.
+    // SQLite would plan the statement again for each value of a limit, and of a parameter without a unary plus.
     let mut statement = conn.prepare_cached(if query.reverse {
-        "SELECT key, value FROM owned_rows WHERE execution = ?1 AND key >= ?2 AND key < ?3 \
-         ORDER BY key DESC LIMIT -1 OFFSET ?4"
+        "SELECT key, value FROM owned_rows WHERE execution = +?1 AND key >= +?2 AND key < +?3 \
+         ORDER BY key DESC LIMIT -1 OFFSET +?4"
     } else {
-        "SELECT key, value FROM owned_rows WHERE execution = ?1 AND key >= ?2 AND key < ?3 \
-         ORDER BY key LIMIT -1 OFFSET ?4"
+        "SELECT key, value FROM owned_rows WHERE execution = +?1 AND key >= +?2 AND key < +?3 \
+         ORDER BY key LIMIT -1 OFFSET +?4"
     })?;
     let skip = i64::try_from(query.skip).unwrap_or(i64::MAX);
     let read = |range: &Range<Bytes>| {
