@@ -249,7 +249,7 @@ fn fails(activity: &Activity, context: &ExplainContext) -> Option<Finding> {
     let finding = match context.queue(&name).map_or(0, Queue::workers) {
         0 => finding,
         workers => {
-            let known = queue::polled_by(workers, &name).text(": the workers are there.");
+            let known = queue::polled_by(workers, &name).text(".");
             finding.know(Level::Ok, known)
         }
     };
@@ -328,7 +328,7 @@ fn remedy(finding: Finding, activity: &Activity, fault: &Fault) -> Finding {
             finding.todo(say("Look").strong().text(advice)).can(words, action)
         }
         FaultKind::Error => {
-            let fix = say("Fix the cause of ").code(&fault.text).text(".").strong();
+            let fix = say("Fix the cause.").strong();
             let known = "A cause is marked as non-retryable, but only the mark of the outermost error counts.";
             let known = fault.wraps_non_retryable.then(|| say(known));
             finding.know(Level::Info, known).todo(fix.text(continues))

@@ -136,7 +136,7 @@ fn failed(failure: Option<&Failure>, context: &ExplainContext) -> Finding {
     let sentence = sentence.words(added.unwrap_or_default());
     let finding = Finding::new(Condition::Failed, Reason::Failed, sentence.text(".").strong())
         .step(&step, &text);
-    let finding = finding.todo(say("Fix the cause of ").code(&text).text(".").strong());
+    let finding = finding.todo(say("Fix the cause.").strong());
     advise(finding, START_OVER, context)
 }
 

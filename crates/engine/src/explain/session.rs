@@ -114,10 +114,9 @@ pub(super) fn failed(activity: &ActivityFailureInfo, error: &str) -> Finding {
                 .code(LIMITING_OPTION)
                 .text("."),
         ),
-        _ => (
-            say("Its session failed with ").code(error).text("."),
-            say("Fix the cause of ").code(error).text(".").strong(),
-        ),
+        _ => {
+            (say("Its session failed with ").code(error).text("."), say("Fix the cause.").strong())
+        }
     };
     Finding::new(Condition::Failed, Reason::Failed, sentence.strong())
         .todo(advice)

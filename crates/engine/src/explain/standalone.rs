@@ -159,7 +159,7 @@ fn failed(info: &ActivityExecutionInfo, condition: Condition, reason: Reason) ->
     let sentence = say("It failed with ").code(&text);
     let attempts = Words::default().text(format!(" on attempt {}.", info.attempt));
     let finding = Finding::new(condition, reason, sentence.words(attempts).strong())
-        .todo(say("Fix the cause of ").code(&text).text(".").strong())
+        .todo(say("Fix the cause.").strong())
         .can(
             say("Then start it again.")
                 .strong()

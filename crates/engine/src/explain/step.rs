@@ -88,7 +88,7 @@ fn fails(step: &Step, retry: Option<&Retry>, workflow: &Workflow) -> Finding {
     let last = is_last.then(|| {
         say("The next attempt is the last one. If it fails, the workflow's code gets the error.")
     });
-    let fix = say("Fix the cause of ").code(&fault.text).text(".").strong();
+    let fix = say("Fix the cause.").strong();
     Finding::new(condition(step.failures), Reason::ActivityFails, sentence.text("."))
         .know(Level::Info, fault.cause.map(|cause| say("The cause: ").code(cause).text(".")))
         .know(Level::Info, fault.place.map(|place| say("It fails in ").code(place).text(".")))

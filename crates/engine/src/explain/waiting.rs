@@ -279,7 +279,7 @@ fn workers(finding: Finding, workflow: &Workflow, context: &ExplainContext) -> F
             finding.todo(start.text(", unless one starts by itself when there is work."))
         }
         count => {
-            let known = polled_by(count, &name).text(", so news is handled at once.");
+            let known = polled_by(count, &name).text(".");
             finding.know(Level::Ok, known)
         }
     }

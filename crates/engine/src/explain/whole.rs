@@ -80,7 +80,7 @@ fn delayed(origin: &Origin, at: Timestamp) -> Finding {
         let sentence = sentence.text(" The next one starts at ").time(at).text(".");
         return Finding::new(Condition::Retrying, Reason::NotStartedYet, sentence)
             .know(Level::Info, say("Its retry policy asks for this pause."))
-            .todo(say("Fix the cause of ").code(error).text(".").strong())
+            .todo(say("Fix the cause.").strong())
             .step("", format!("its last run failed with {error}"));
     }
     let sentence = say("Not started yet. It starts at ").time(at).text(".").strong();
