@@ -1,6 +1,5 @@
 //! The search box: takes any id, a part of one, or a filter.
 
-mod links;
 mod page;
 mod results;
 
@@ -8,7 +7,6 @@ use crate::kit::account::READ;
 
 use crate::routes::Routes;
 
-pub(crate) use self::links::{linked, linked_by_keys};
 pub(crate) use self::page::destination;
 
 pub(crate) fn routes() -> Routes {

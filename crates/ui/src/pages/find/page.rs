@@ -1,6 +1,7 @@
 //! Where a search leads, and the page with its results.
 
 use crate::kit::api::Failure;
+use crate::kit::component::found::{address, is_counter};
 use crate::kit::component::{name, none, work_filter, workflows_address};
 use crate::kit::listing::filter::looks_like_filter;
 use crate::kit::listing::{from_hex, to_hex};
@@ -10,7 +11,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{FindWorkRequest, FindWorkResponse, SearchProgress};
 
-use super::results::{self, address, is_counter};
+use super::results;
 use crate::frame::{Page, Place};
 
 /// For this many job queues, the page offers a search in the data.
@@ -152,7 +153,7 @@ fn progress(view: &View, values: &Values, answer: &FindWorkResponse) -> Markup {
 }
 
 async fn job_queues(view: &View) -> Vec<String> {
-    let queues = view.in_time(crate::pages::job_queues::all_queues(view)).await;
+    let queues = view.in_time(crate::kit::component::job::all_queues(view)).await;
     queues.and_then(Result::ok).unwrap_or_default().into_iter().map(|queue| queue.name).collect()
 }
 

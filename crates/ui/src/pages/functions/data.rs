@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use crate::pages::find;
+use crate::kit::component::found;
 
 /// What a page shows of all results together, and of one stack trace.
 const PAGE_BYTES: usize = 40_000;
@@ -116,7 +116,7 @@ pub(crate) async fn mentioned(view: &View, texts: Vec<&str>, own: &[&str]) -> Ma
     ids.sort_by_cached_key(|(field, _)| {
         !["id", "workflow", "job"].iter().any(|part| field.to_lowercase().contains(part))
     });
-    let links = find::linked_by_keys(view, ids).await;
+    let links = found::links::linked_by_keys(view, ids).await;
     html! {
         @if !links.is_empty() {
             p id="mentioned" { span.soft { "Mentioned in its data: " } @for (index, (_, link)) in links.iter().enumerate() { @if index > 0 { ", " } (link) } }

@@ -4,7 +4,7 @@ use crate::kit::api::Failure;
 use crate::kit::view::View;
 use client::JobQueue;
 use proto::steadfast::api::v1::{ExplainExecutionRequest, Explanation};
-use proto::steadfast::jobs::v1::{Get, Job, Queue};
+use proto::steadfast::jobs::v1::{Job, Queue};
 
 /// The parts of a page's path.
 const QUEUE: usize = 3;
@@ -35,15 +35,6 @@ pub(super) async fn job_of_page(view: &View, is_brief: bool) -> Result<Job, Fail
     let missing =
         || Failure::new(Failure::NOT_FOUND, "The queue has no such job. It may have been removed.");
     this_queue(view).job(&view.part(JOB_ID), is_brief).await?.ok_or_else(missing)
-}
-
-/// Those of the jobs that exist, without their large parts.
-pub(crate) async fn brief_jobs(
-    view: &View,
-    queue: &str,
-    ids: Vec<String>,
-) -> Result<Vec<Job>, Failure> {
-    Ok(view.job_queue(queue).get(Get { ids, is_brief: true }).await?.jobs)
 }
 
 /// The queue, and how many workers it has.

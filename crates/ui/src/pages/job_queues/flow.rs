@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::kit::api::Failure;
+use crate::kit::component::job::{brief_jobs, style_of_job};
 use crate::kit::component::{name, st, style};
 use crate::kit::values::Values;
 use crate::kit::view::View;
@@ -12,8 +13,8 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::{Child, ChildState, Job, JobState, ListChildren};
 
-use super::calls::{brief_jobs, job_address, queue_name};
-use super::state::{signed, style_of_job};
+use super::calls::{job_address, queue_name};
+use super::state::signed;
 
 const ANCESTORS_MAX: usize = 8;
 /// For how many parents the children are read.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::kit::api::Failure;
+use crate::kit::component::job::style_of_job;
 use crate::kit::component::payload::{self, Room};
 use crate::kit::component::problem::action_buttons;
 use crate::kit::component::{condition, copy, name, st, why, workflow_address};
@@ -26,10 +27,10 @@ use super::flow::Tree;
 use super::head::runbook;
 use super::log::excerpt;
 use super::progress;
-use super::state::{moment, style_of_job};
+use super::state::moment;
 use super::steps::steps;
 use crate::frame::{Page, Place};
-use crate::pages::find;
+use crate::kit::component::found;
 use crate::pages::streams::Streams;
 
 const DATA_BYTES: usize = 16_000;
@@ -54,7 +55,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     {
         return Ok(payload::download(wanted.clone(), &format!("{id}-{}", title.to_lowercase())));
     }
-    let links = view.in_time(find::linked(view, possible_ids(&job)));
+    let links = view.in_time(found::links::linked(view, possible_ids(&job)));
     let owner = StreamAddress { job_queue: name.clone(), job_id: id.clone(), ..Default::default() };
     let (tree, streams) = (Tree::read(view, &job, &values), Streams::of(view, owner));
     let (explained, logs, tree, links, streams) =

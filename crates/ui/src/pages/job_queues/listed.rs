@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::kit::api::Failure;
+use crate::kit::component::job::style_of_job;
 use crate::kit::component::{name, st};
 use crate::kit::values::Values;
 use crate::kit::view::View;
@@ -15,7 +16,7 @@ use tokio::time::Instant;
 
 use super::calls::{job_address, queue_address, queue_name, this_queue};
 use super::change::Change;
-use super::state::{detail, moment, signed, style_of_job, when};
+use super::state::{detail, moment, signed, when};
 
 const ROWS: u32 = 50;
 /// After this time, a search answers with what it has.

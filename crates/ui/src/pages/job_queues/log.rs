@@ -1,6 +1,7 @@
 //! The log of a job: page by page, live, and as a file. Addresses count entries, which may have several lines.
 
 use crate::kit::api::Failure;
+use crate::kit::component::job::style_of_job;
 use crate::kit::component::payload::attachment;
 use crate::kit::component::{icon, name, st};
 use crate::kit::values::Values;
@@ -15,7 +16,6 @@ use serde_json::json;
 use text::log::{on_screen, plain};
 
 use super::calls::{JOB_ID, job_address, job_of_page, queue_address, queue_name, this_queue};
-use super::state::style_of_job;
 use crate::frame::{Page, Place};
 
 const PAGE_BYTES: usize = 100_000;

@@ -19,9 +19,6 @@ mod state;
 mod steps;
 mod workers;
 
-pub(crate) use self::calls::brief_jobs;
-pub(crate) use self::queues::all_queues;
-pub(crate) use self::state::style_of_job;
 use crate::kit::account::{READ, WRITE};
 
 use crate::routes::Routes;

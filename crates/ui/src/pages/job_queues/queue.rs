@@ -1,6 +1,7 @@
 //! One job queue: what is wrong with it, its errors, and its jobs by state and filter.
 
 use crate::kit::api::Failure;
+use crate::kit::component::job::style_of;
 use crate::kit::component::problem::action_buttons;
 use crate::kit::component::{icon, none, trend, why_above_list, work_filter};
 use crate::kit::values::Values;
@@ -17,7 +18,7 @@ use super::calls::{describe, explain, queue_address, queue_name};
 use super::errors::ByError;
 use super::head::{head, runbook};
 use super::listed::{Listed, list, table};
-use super::state::{STATES, count_of, style_of};
+use super::state::{STATES, count_of};
 use crate::frame::{Page, Place};
 use crate::pages::bulk_action::for_jobs;
 

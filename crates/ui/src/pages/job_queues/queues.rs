@@ -40,21 +40,6 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     Ok(Page::new(Place::JobQueues, "Job queues", main).show(&view).await)
 }
 
-/// The first thousands of queues, by their names.
-pub(crate) async fn all_queues(view: &View) -> Result<Vec<Queue>, Failure> {
-    const QUEUES_MAX: usize = 3000;
-    let (mut all, mut after) = (Vec::new(), None);
-    loop {
-        let Queues { queues, cursor } =
-            view.job_queue("").queues(ListPage { cursor: after }).await?;
-        all.extend(queues);
-        after = cursor;
-        if after.is_none() || all.len() >= QUEUES_MAX {
-            return Ok(all);
-        }
-    }
-}
-
 fn row(view: &View, queue: &Queue, problems: &[&Problem]) -> Markup {
     let count = |state| count_of(queue, state);
     let waiting = count(JobState::Waiting) + count(JobState::Prioritized);

@@ -19,7 +19,7 @@ use super::change::Change;
 use super::head::head;
 use super::state::{moment, signed};
 use crate::frame::{Page, Place};
-use crate::pages::schedules::action_address;
+use crate::kit::component::recurring_selection::action_address;
 
 const ROWS: u32 = 50;
 

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use crate::kit::component::count::{ago, since, until};
-use crate::kit::component::{Style, name, style};
+use crate::kit::component::job::style_of_job;
+use crate::kit::component::name;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number, span_text};
 use jiff::Timestamp;
 use maud::{Markup, html};
-use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::{Counts, Job, JobState, Queue, RateLimit};
 
 pub(super) const STATES: [JobState; 7] = [
@@ -20,31 +20,6 @@ pub(super) const STATES: [JobState; 7] = [
     JobState::Failed,
     JobState::Completed,
 ];
-
-/// A job that has failed this many attempts is stuck, as in its explanation.
-const STUCK_AFTER: u32 = 5;
-
-pub(super) fn style_of(state: JobState) -> Style {
-    let waiting = |word| Style { word, ..style(Condition::Waiting) };
-    match state {
-        JobState::Unspecified | JobState::Waiting => waiting("Waiting"),
-        JobState::Prioritized => waiting("Prioritized"),
-        JobState::Delayed => waiting("Delayed"),
-        JobState::WaitingChildren => waiting("Waiting for children"),
-        JobState::Active => Style { word: "Active", ..style(Condition::Running) },
-        JobState::Completed => style(Condition::Completed),
-        JobState::Failed => style(Condition::Failed),
-    }
-}
-
-pub(crate) fn style_of_job(job: &Job) -> Style {
-    match job.state() {
-        state if job.error.is_none() || job.finished_at.is_some() => style_of(state),
-        _ if job.attempts_made >= STUCK_AFTER => style(Condition::Stuck),
-        JobState::Delayed => style(Condition::Retrying),
-        state => style_of(state),
-    }
-}
 
 pub(super) fn count_of(queue: &Queue, state: JobState) -> i64 {
     let Counts { waiting, prioritized, delayed, waiting_children, active, completed, failed } =

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use crate::kit::component::chart::{axis, bars};
+use crate::kit::component::job::all_queues;
 use crate::kit::component::name;
 use crate::kit::values::Values;
 use crate::kit::view::View;
@@ -16,7 +17,6 @@ use proto::steadfast::api::v1::{
 use proto::steadfast::jobs::v1::{Counts, Queue};
 
 use super::{Series, begin_of_charts};
-use crate::pages::job_queues;
 use crate::pages::task_queues::of_jobs::{self, signed, waiting};
 
 /// How many job queues and functions the page shows.
@@ -36,7 +36,7 @@ impl OtherKinds {
         let list = |includes_counts| {
             view.call(ListFunctionsRequest { namespace: view.namespace.clone(), includes_counts })
         };
-        let (queues, counted) = join(job_queues::all_queues(view), view.in_time(list(true))).await;
+        let (queues, counted) = join(all_queues(view), view.in_time(list(true))).await;
         let has_counts = counted.is_some();
         let listed = match counted {
             Some(counted) => counted,

@@ -21,9 +21,9 @@ use proto::temporal::api::workflowservice::v1::{DeleteScheduleRequest, PatchSche
 
 use super::page::OVERLAPS;
 use super::runs::due_times;
-use super::selection::{field_name, field_value, selected};
 use super::{describe_work, next_run};
 use crate::frame::{Page, Place};
+use crate::kit::component::recurring_selection::{field_name, field_value, selected};
 
 /// How much of an id a button shows.
 const NAME_MAX: usize = 30;

@@ -13,7 +13,7 @@ use proto::steadfast::jobs::v1::{Job, JobState};
 use proto::temporal::api::common::v1::WorkflowExecution;
 
 use super::runs::retained_since;
-use crate::pages::job_queues::{brief_jobs, style_of_job};
+use crate::kit::component::job::{brief_jobs, style_of_job};
 
 /// The chart has room for at least this many runs.
 const BARS_MIN: usize = 40;

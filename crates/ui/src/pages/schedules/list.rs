@@ -14,9 +14,9 @@ use proto::steadfast::api::v1::{
     CrontabPlace, ListRecurringWorkRequest, RecurringKind, RecurringWork, RunOutcome,
 };
 
-use super::selection::{field_name, field_value};
 use super::{last_success, next_run};
 use crate::frame::{Page, Place};
+use crate::kit::component::recurring_selection::{field_name, field_value};
 use crate::navigation::recurring_problems;
 
 const ROWS: usize = 50;

@@ -11,7 +11,6 @@ mod month;
 mod page;
 mod rules;
 mod runs;
-mod selection;
 mod work;
 
 use crate::kit::account::{READ, WRITE};
@@ -28,7 +27,6 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeScheduleRequest, DescribeScheduleResponse,
 };
 
-pub(crate) use self::selection::action_address;
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {

@@ -17,9 +17,9 @@ use proto::temporal::api::workflow::v1::NewWorkflowExecutionInfo;
 
 use super::month::{Month, first_day};
 use super::runs::job_queue_of;
-use super::selection::action_address;
 use super::work::{self, Parts};
 use super::{describe, describe_work, started};
+use crate::kit::component::recurring_selection::action_address;
 
 /// How much of an argument is shown.
 const INPUT_BYTES: usize = 300;

@@ -22,9 +22,9 @@ use runbooks::Runbook;
 use text::duration::precise;
 use text::mistyped::similar;
 
-use super::selection::{action_address, field_name, field_value};
 use super::{describe_work, last_runs, last_success};
 use crate::frame::{Page, Place};
+use crate::kit::component::recurring_selection::{action_address, field_name, field_value};
 use crate::pages::failed_call::not_found;
 
 const NEXT_TIMES: usize = 5;

@@ -8,6 +8,7 @@ mod wrong;
 
 use crate::kit::account::{READ, WRITE};
 use crate::kit::api::Failure;
+use crate::kit::component::job::all_queues;
 use crate::kit::component::workflows_address;
 use crate::kit::component::{copy, name, none, problem};
 use crate::kit::listing::filter::quoted;
@@ -21,7 +22,7 @@ use proto::temporal::api::enums::v1::TaskQueueType;
 
 use self::queue::{Queue, queues, rate, tasks};
 use crate::frame::{Page, Place};
-use crate::pages::{deployments, job_queues};
+use crate::pages::deployments;
 use crate::routes::Routes;
 
 /// How many queues a page shows.
@@ -50,7 +51,7 @@ async fn list(view: View) -> Result<Response, Failure> {
     // The page is useful without it.
     let (builds, _) = deployments::builds(&view, "").await.unwrap_or_default();
     let without_build = wrong::without_build(&view, None).await;
-    let of_jobs = job_queues::all_queues(&view).await.unwrap_or_default();
+    let of_jobs = all_queues(&view).await.unwrap_or_default();
     let problems = view.known_problems().await.map_or(&[][..], |found| &found.problems);
     let idle: Vec<_> = problems
         .iter()

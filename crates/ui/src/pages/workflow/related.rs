@@ -8,7 +8,7 @@ use proto::temporal::api::history::v1::history_event::Attributes;
 use serde_json::Value;
 
 use super::Workflow;
-use crate::pages::find;
+use crate::kit::component::found;
 
 /// This many values of the data may be ids.
 const VALUES_MAX: usize = 50;
@@ -21,7 +21,8 @@ pub(super) async fn section(view: &View, workflow: &Workflow) -> Markup {
             DescribeEventRequest { namespace: view.namespace.clone(), id: event_id??.to_owned() };
         view.in_time(view.call(request)).await?.ok()?.event
     };
-    let (event, links) = tokio::join!(event, find::linked_by_keys(view, possible_ids(workflow)));
+    let (event, links) =
+        tokio::join!(event, found::links::linked_by_keys(view, possible_ids(workflow)));
     html! {
         @if rule.is_some() || !links.is_empty() {
             section id="related" {

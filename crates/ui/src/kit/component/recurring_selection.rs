@@ -7,18 +7,18 @@ use proto::steadfast::api::v1::{RecurringKey, RecurringKind};
 /// How many can be changed at once.
 const SELECTED_MAX: usize = 200;
 
-pub(super) fn field_name(kind: RecurringKind) -> &'static str {
+pub(crate) fn field_name(kind: RecurringKind) -> &'static str {
     if kind == RecurringKind::Schedule { "id" } else { kind.name() }
 }
 
-pub(super) fn field_value(key: &RecurringKey) -> String {
+pub(crate) fn field_value(key: &RecurringKey) -> String {
     match key.kind() {
         RecurringKind::JobScheduler => format!("{}/{}", encoded(&key.job_queue), key.id),
         _ => key.id.clone(),
     }
 }
 
-pub(super) fn selected(values: &Values) -> Vec<RecurringKey> {
+pub(crate) fn selected(values: &Values) -> Vec<RecurringKey> {
     let keys = values.pairs().filter_map(|(name, value)| {
         let kind = RecurringKind::ALL.into_iter().find(|kind| field_name(*kind) == name)?;
         let (queue, id) =

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{FindWorkRequest, FoundWork, WorkKind};
 
-use super::results::{self, address, is_counter, noun};
+use super::{address, conditions, is_counter, noun, state};
 
 const KINDS: [WorkKind; 4] =
     [WorkKind::Workflow, WorkKind::Job, WorkKind::FunctionRun, WorkKind::Event];
@@ -38,7 +38,7 @@ pub(crate) async fn linked_by_keys(
         }
     }
     let found = join_all(asked.iter().map(|(key, text)| with_id(view, key, text))).await;
-    let conditions = results::conditions(view, &found.concat()).await;
+    let conditions = conditions(view, &found.concat()).await;
     let both = asked.into_iter().zip(found).filter(|(_, found)| !found.is_empty());
     let links = both.map(|((_, text), found)| {
         let links = html! {
@@ -48,7 +48,7 @@ pub(crate) async fn linked_by_keys(
                         a href=(address(view, work, &text)) { (name::id(&text, 100)) } " "
                         span.soft { (noun(work)) @if !work.job_queue.is_empty() { " in " (name::shown(&work.job_queue, 60)) } }
                     }
-                    (results::state(work, conditions.as_ref()))
+                    (state(work, conditions.as_ref()))
                 }
             }
         };
