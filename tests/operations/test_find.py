@@ -129,6 +129,44 @@ def test_a_search_goes_on_until_it_has_seen_everything_once(shop):
         assert request("GET", path, address=address, **query).status == 400
 
 
+def test_content_is_found_with_the_field_that_has_the_text(shop):
+    shop.call("AddSearchAttributes", search_attributes={"Customer": "INDEXED_VALUE_TYPE_KEYWORD"})
+    customer = {"indexed_fields": {"Customer": {"metadata": {"encoding": b"json/plain"}, "data": b'"ada@example.com"'}}}
+    refund = {"workflow_type": {"name": "RefundPayment"}, "task_queue": {"name": "q"}}
+    shop.call("StartWorkflowExecution", workflow_id="w1", request_id=str(uuid4()), search_attributes=customer, **refund)
+    shop.call("StartWorkflowExecution", workflow_id="w2", request_id=str(uuid4()), **refund)
+    task = shop.call("PollWorkflowTaskQueue", task_queue={"name": "q"})
+    failure = {"failure": {"message": "Card 48213907 was declined"}}
+    command = {"command_type": "COMMAND_TYPE_FAIL_WORKFLOW_EXECUTION", "fail_workflow_execution_command_attributes": failure}
+    shop.call("RespondWorkflowTaskCompleted", task_token=task.task_token, commands=[command])
+    job = shop.jobs("mail", "add", name="welcome", data={"to": "Ada@example.com"})["id"]
+    shop.jobs("mail", "take", token="t")
+    shop.jobs("mail", "fail", id=job, token="t", error="The mail was declined")
+    [event] = shop.send({"name": "paid", "data": {"by": "ada@example.com"}})
+
+    def matches(text):
+        return {(work["id"], work.get("matchedField")) for work in shop.find(text, inContent="true")}
+
+    failed = task.workflow_execution.workflow_id
+    assert matches("ADA@example") == {("w1", "Customer"), (job, "data"), (event, "data")}
+    assert matches("declined") == {(failed, "error"), (job, "error")}
+    assert matches("Card 48213907 was declined") == {(failed, "error")}
+    assert matches("welcome") == {(job, "name")}
+    assert matches("refund") == {("RefundPayment", None)}
+    assert matches("bob@example.com") == matches("json") == set()
+    assert shop.find("ada@example", inContent="true", kinds="WORK_KIND_JOB")[0]["excerpt"].endswith('"Ada@example.com"}')
+    assert shop.ids("ada@example") == []
+
+
+def test_a_search_in_the_content_finds_each_of_many_runs_once(shop):
+    workflows = [f"parcel-{number}" for number in range(45)]
+    for workflow_id in workflows:
+        shop.start(workflow_id)
+    pages = [[work["id"] for work in page.get("found", [])] for page in shop.pages("arcel", inContent="true")]
+    assert max(map(len, pages)) == 20
+    assert [found for page in pages for found in page] == workflows[::-1]
+
+
 def test_a_schedule_is_not_found_by_its_stored_prefix_or_after_its_deletion(shop):
     for schedule_id in ["nightly", "Sys-check", "sys-gone"]:
         shop.schedule(schedule_id)

@@ -44,6 +44,22 @@ impl Needle {
             || self.compact().is_some_and(|compact| compact.is_in(&unescaped(json)))
     }
 
+    /// The part of a text around the needle, with `context` characters on each side. If the text lacks it, that is its beginning.
+    pub fn excerpt(&self, text: &str, context: usize) -> String {
+        // Folding keeps the number of characters, but not that of bytes.
+        let lower = folded(text);
+        let at = lower.find(&self.folded).map_or(0, |at| lower[..at].chars().count());
+        let start = at.saturating_sub(context);
+        let rest = String::from_iter(text.chars().skip(start));
+        let shown = crate::cut(&rest, self.folded.chars().count() + 2 * context);
+        if start > 0 { format!("…{shown}") } else { shown }
+    }
+
+    /// As [`Self::excerpt`], of a JSON text whose escapes are decoded.
+    pub fn excerpt_of_json(&self, json: &str, context: usize) -> String {
+        self.excerpt(&unescaped(json), context)
+    }
+
     /// The needle without the space after the name of each field, if it has one.
     fn compact(&self) -> Option<Self> {
         self.folded.contains("\": ").then(|| Self { folded: self.folded.replace("\": ", "\":") })
@@ -158,6 +174,14 @@ mod tests {
         for broken in ["\\", "\\u", "\\u00", "\\ud83d", "\\ud83d\\u0041", "\\uéé", "\\é"] {
             assert!(Needle::new("ä").is_in_json(&format!("\\u00e4{broken}")), "{broken}");
         }
+    }
+
+    #[test]
+    fn an_excerpt_has_the_needle_and_what_is_around_it() {
+        let needle = Needle::new("MÜLLER");
+        assert_eq!(needle.excerpt("Frau Müller", 10), "Frau Müller");
+        assert_eq!(needle.excerpt("İİİİİ Müller", 2), "…İ Müller");
+        assert_eq!(needle.excerpt_of_json(r#"{"to":"M\u00fcller"}"#, 3), r#"…":"Müller"}"#);
     }
 
     #[test]

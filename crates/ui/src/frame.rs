@@ -135,7 +135,7 @@ fn top(view: &View) -> Markup {
             form.find role="search" action=(view.link(["find"])) {
                 (icon("i-find"))
                 label.sr for="q" { "Find" }
-                input id="q" name="q" placeholder="Any id, or a part of one" autocomplete="off";
+                input id="q" name="q" placeholder="An id, a type, an error, or any value" autocomplete="off";
                 kbd { "/" }
             }
             div.end {

@@ -80,7 +80,7 @@ test('an event shows what it did, and a run why it waits', async () => {
   assert.notEqual(new URL(page.url()).pathname, run);
 
   for (const path of [event, run]) {
-    await page.getByPlaceholder('Any id').fill(path.split('/').at(-1));
+    await page.locator('#q').fill(path.split('/').at(-1));
     await page.keyboard.press('Enter');
     await page.waitForURL((url) => url.pathname === path);
   }

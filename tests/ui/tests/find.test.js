@@ -56,10 +56,20 @@ test('a part of an id finds it, in any letter case', async () => {
   await checkPage(find('SHOP'), 'find');
 
   await page.goto(UI + find('nord"'));
-  await page.getByText('No id has this text', { exact: true }).waitFor();
-  await page.getByRole('link', { name: 'Jobs of mail-shop' }).click();
-  await page.waitForURL(/job-queues\/mail-shop\?q=nord%22/);
+  await page.getByText('The search is complete').waitFor();
+  assert.deepEqual(await found(page), [event]);
+  await page.goto(UI + find('nowhere'));
+  await page.getByText('Nothing has this text', { exact: true }).waitFor();
   await close();
+});
+
+test('a plain word in the filter of a list is a search', async () => {
+  for (const [list, word, expected] of [['workflows', 'payment', /Workflow types\s+OrderPayment/], ['activities', 'exportOrd', /export-shop[^]*type exportOrders/]]) {
+    const { page, close } = await open(s.path(`${list}?query=${word}`));
+    assert.equal(page.url(), UI + find(word));
+    await reloadUntil(page, 'main', expected);
+    await close();
+  }
 });
 
 test('a whole id of any kind leads to its page', async () => {

@@ -1,4 +1,4 @@
-//! Finds events by the id of the server or of the sender, and the names of events.
+//! Finds events by the id of the server or of the sender or by their data, and the names of events.
 
 use engine::events::event_bus::lookup;
 use engine::events::functions::{BUS_ID, Event};
@@ -47,7 +47,7 @@ pub(super) async fn go_on(
     let (shards, needle, mut results) = (&search.node.shards, &search.needle, Results::default());
     while let Some(before) = *position {
         let step = shards.look_up(search.namespace, BUS, |found| {
-            lookup::search(needle, before, FOUND_MAX, found)
+            lookup::search(needle, search.is_in_content(), before, FOUND_MAX, found)
         });
         let mut step = step.await?;
         *position = step.reached.filter(|_| !step.is_complete);
@@ -67,7 +67,11 @@ pub(super) async fn go_on(
 /// The time of a name is that of its latest event.
 fn shown(search: &Search<'_>, events: Vec<Event>, names: Vec<(String, i64)>) -> Vec<FoundWork> {
     let events = events.into_iter().map(|event| {
-        let found = search.found(WorkKind::Event, &event.id);
+        let has_id = search.needle.is_in(&event.id) || search.needle.is_in(&event.own_id);
+        let found = match search.in_event(&event).filter(|_| !has_id) {
+            Some(matched) => matched.add_to(search.found(WorkKind::Event, &event.id)),
+            None => search.found(WorkKind::Event, &event.id),
+        };
         FoundWork {
             is_exact: found.is_exact || search.is_exact(&event.own_id),
             create_time: Some(Timestamp(event.time).to_proto()),

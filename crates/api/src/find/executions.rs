@@ -6,6 +6,7 @@ use engine::values::time::Timestamp;
 use engine::workflows::schedule::{self, WORKFLOW_ID_PREFIX};
 use futures_util::future::try_join_all;
 use node::shard::slot_of;
+use node::visibility::text_is;
 use prost::Message as _;
 use proto::steadfast::api::v1::{FoundWork, FunctionRunStatus, WorkKind};
 use proto::temporal::api::common::v1::Memo;
@@ -25,6 +26,8 @@ const KINDS: [(WorkKind, Kind); 4] = [
 ];
 /// How many rows one step looks at. SQLite's store begins a read again if it takes more than 20 ms.
 const STEP: usize = 5000;
+/// The same for a search in the content, which reads whole rows.
+const WHOLE_ROWS_STEP: usize = 1000;
 /// A shorter text would be in some run id by chance.
 const RUN_ID_PART_MIN: usize = 8;
 
@@ -63,8 +66,12 @@ pub(super) async fn begin(search: &Search<'_>) -> Result<(Vec<InIndex>, u64), Wi
         let division = [kind.division().map_or(Value::Null, |name| Value::Text(name.to_owned()))];
         let count =
             counts.iter().find(|(group, _)| *group == division).map_or(0, |(_, count)| *count);
-        let is_possible = kind != Kind::FunctionRun || may_be_in_ulid(search.text);
-        if count > 0 && is_possible && search.wants(work_kind) {
+        let is_possible =
+            kind != Kind::FunctionRun || search.is_in_content() || may_be_in_ulid(search.text);
+        let has_types = kind == Kind::Workflow && search.is_in_content();
+        let is_wanted =
+            search.wants(work_kind) || (has_types && search.wants(WorkKind::WorkflowType));
+        if count > 0 && is_possible && is_wanted {
             positions.push(InIndex { kind: work_kind.into(), ..InIndex::default() });
             total += count;
         }
@@ -82,28 +89,100 @@ fn may_be_in_ulid(text: &str) -> bool {
 pub(super) async fn go_on(search: &Search<'_>, at: &mut InIndex) -> Result<Results, WireError> {
     let known = KINDS.into_iter().find(|(kind, _)| i32::from(*kind) == at.kind);
     let (_, kind) = known.ok_or_else(WireError::invalid_page_token)?;
-    let may_be_run_id = search.text.len() >= RUN_ID_PART_MIN
-        && search.text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
     let mut results = Results::default();
     loop {
-        let step = IdSearch {
-            namespace: search.namespace.id,
-            division: kind.division().map(str::to_owned),
-            text: search.text.to_owned(),
-            skipped: if kind == Kind::Schedule { WORKFLOW_ID_PREFIX.len() as u8 } else { 0 },
-            in_run_ids: may_be_run_id && matches!(kind, Kind::Workflow | Kind::Activity),
-            after: at.after.take(),
-            examined_max: STEP,
-            found_max: FOUND_MAX - results.found.len(),
+        let after = at.after.take();
+        at.after = match search.is_in_content() {
+            true => step_in_content(search, kind, after, &mut results).await?,
+            false => step_in_ids(search, kind, after, &mut results).await?,
         };
-        let searched = search.node.store.search_ids(step).await?;
-        let found = searched.rows.iter().filter_map(|(key, row)| shown(search, key, row));
-        results.add(found, searched.examined, searched.reached.map(Timestamp));
-        (at.is_at_end, at.after) = (searched.next.is_none(), searched.next);
+        at.is_at_end = at.after.is_none();
         if at.is_at_end || search.is_over(&results) {
             return Ok(results);
         }
     }
+}
+
+fn is_in_run_ids(search: &Search<'_>, kind: Kind) -> bool {
+    matches!(kind, Kind::Workflow | Kind::Activity)
+        && search.text.len() >= RUN_ID_PART_MIN
+        && search.text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
+}
+
+/// Lets the store compare the ids of some rows. Returns the cursor of the next step.
+async fn step_in_ids(
+    search: &Search<'_>,
+    kind: Kind,
+    after: Option<Vec<u8>>,
+    results: &mut Results,
+) -> Result<Option<Vec<u8>>, WireError> {
+    let step = IdSearch {
+        namespace: search.namespace.id,
+        division: kind.division().map(str::to_owned),
+        text: search.text.to_owned(),
+        skipped: if kind == Kind::Schedule { WORKFLOW_ID_PREFIX.len() as u8 } else { 0 },
+        in_run_ids: is_in_run_ids(search, kind),
+        after,
+        examined_max: STEP,
+        found_max: FOUND_MAX - results.found.len(),
+    };
+    let searched = search.node.store.search_ids(step).await?;
+    let found = searched.rows.iter().filter_map(|(key, row)| shown(search, key, row));
+    results.add(found, searched.examined, searched.reached.map(Timestamp));
+    Ok(searched.next)
+}
+
+/// Reads some rows, and compares them here: stores keep errors and attributes in a form that they do not read. Returns the cursor of
+/// the next step.
+async fn step_in_content(
+    search: &Search<'_>,
+    kind: Kind,
+    after: Option<Vec<u8>>,
+    results: &mut Results,
+) -> Result<Option<Vec<u8>>, WireError> {
+    let rows =
+        kind.division().map_or(Filter::True, |name| text_is(Column::Division, name.to_owned()));
+    let list =
+        |count| search.node.store.list(search.namespace.id, &rows, &[], after.as_deref(), count);
+    let mut page = list(WHOLE_ROWS_STEP).await?;
+    // Only the end of a page has a cursor. So if the page has too many matches, its first part is read again.
+    let is_match = |(_, (key, row)): &(usize, &(ExecutionKey, Row))| {
+        matching(search, kind, key, row).is_some()
+    };
+    let room = FOUND_MAX - results.found.len();
+    if let Some((count, _)) = page.rows.iter().enumerate().filter(is_match).nth(room) {
+        page = list(count).await?;
+    }
+    for (key, row) in &page.rows {
+        let is_new = |it: &FoundWork| {
+            results.found.iter().all(|other| (other.kind, &other.id) != (it.kind, &it.id))
+        };
+        let found = workflow_type(search, kind, row)
+            .filter(is_new)
+            .into_iter()
+            .chain(matching(search, kind, key, row));
+        results.add(found, 1, Some(Timestamp(row.close_time.unwrap_or(row.start_time))));
+    }
+    Ok(page.next)
+}
+
+/// The run, if its id or its content has the text. Of the runs of an id, only the current one matches by that id.
+fn matching(search: &Search<'_>, kind: Kind, key: &ExecutionKey, row: &Row) -> Option<FoundWork> {
+    let id =
+        if kind == Kind::Schedule { key.id.strip_prefix(WORKFLOW_ID_PREFIX)? } else { &key.id };
+    let has_run_id = || is_in_run_ids(search, kind) && search.needle.is_in(&key.run_id.to_string());
+    if (row.current && search.needle.is_in(id)) || has_run_id() {
+        return shown(search, key, row);
+    }
+    if kind == Kind::Schedule {
+        return None;
+    }
+    Some(search.in_row(kind, row)?.add_to(shown(search, key, row)?))
+}
+
+fn workflow_type(search: &Search<'_>, kind: Kind, row: &Row) -> Option<FoundWork> {
+    let is_match = kind == Kind::Workflow && search.needle.is_in(&row.workflow_type);
+    is_match.then(|| search.found(WorkKind::WorkflowType, &row.workflow_type))
 }
 
 /// `None` for a schedule that was deleted, and for the kinds that a search does not have.

@@ -131,6 +131,12 @@ async fn step(
 ) -> Result<(Results, Option<String>), WireError> {
     let cursor = at.cursor.clone();
     let kind = match kind {
+        WorkKind::Job if search.is_in_content() => operation::Kind::Search(api::Search {
+            text: search.text.to_owned(),
+            limit: FOUND_MAX as u32,
+            cursor,
+            ..api::Search::default()
+        }),
         WorkKind::Job => operation::Kind::Search(api::Search {
             id_part: search.text.to_owned(),
             is_brief: true,
@@ -145,7 +151,7 @@ async fn step(
         }),
     };
     let (mut results, cursor) = read(search, &at.name, kind).await?;
-    results.found.retain(|work| search.needle.is_in(&work.id));
+    results.found.retain(|work| search.needle.is_in(&work.id) || !work.matched_field.is_empty());
     Ok((results, cursor))
 }
 
@@ -192,7 +198,10 @@ async fn read(
 
 fn shown_job(search: &Search<'_>, queue: &str, job: Job) -> FoundWork {
     let is_retrying = job.state() == JobState::Delayed && job.error.is_some();
-    let found = search.found(WorkKind::Job, &job.id);
+    let found = match search.in_job(&job).filter(|_| !search.needle.is_in(&job.id)) {
+        Some(matched) => matched.add_to(search.found(WorkKind::Job, &job.id)),
+        None => search.found(WorkKind::Job, &job.id),
+    };
     FoundWork {
         job_queue: queue.to_owned(),
         state: if is_retrying { "retrying".to_owned() } else { word(job.state().as_str_name()) },

@@ -1,12 +1,14 @@
-//! FindWork: finds any kind of work by its id, or by a part of it (docs/internals/search.md).
+//! FindWork: finds any kind of work by its id, by a part of it, or by its content (docs/internals/search.md).
 //!
 //! The first call looks the text up as an id. Then each source is read, the newest first, until the time of the call is over.
 //!
 //! - [`executions`]: what has a row in the index. [`jobs`], [`events`]: what is in the rows of a queue set or the bus.
+//! - [`content`]: which field has the text.
 //! - [`named`]: what the node has in memory. [`position`]: how far a search has got.
 //!
 //! Each kind needs the role `read`, as this call does. May use the node, and what the RPCs share.
 
+mod content;
 mod events;
 mod executions;
 mod jobs;
@@ -51,6 +53,8 @@ struct Search<'s> {
     /// The text without the spaces around it.
     text: &'s str,
     needle: Needle,
+    /// The text with `#` for its ids and addresses, if it has any, and also words.
+    error_form: Option<Needle>,
     /// The ids that the text stands for.
     exact_ids: Vec<String>,
     /// These, and the text in lower and upper case, which a search may take long to reach.
@@ -96,7 +100,8 @@ pub(crate) async fn handle(
     };
     found.retain(|work| position.is_new(work, true));
     let results = search.go_on(&mut position).await?;
-    let is_name = |work: &FoundWork| work.kind() == WorkKind::EventName;
+    let is_name =
+        |work: &FoundWork| matches!(work.kind(), WorkKind::EventName | WorkKind::WorkflowType);
     found.extend(results.found.into_iter().filter(|work| position.is_new(work, is_name(work))));
     found.retain(|work| search.wants(work.kind()) && (work.is_exact || !request.is_exact));
     let newest = |work: &FoundWork| work.create_time.as_ref().map(Timestamp::from_proto);
@@ -148,6 +153,7 @@ impl<'s> Search<'s> {
             request,
             text,
             needle: Needle::new(text),
+            error_form: error_form(text),
             likely_ids: distinct(exact_ids.iter().cloned().chain(other_cases)),
             exact_ids,
             queues: Vec::new(),
@@ -161,6 +167,10 @@ impl<'s> Search<'s> {
 
     fn wants(&self, kind: WorkKind) -> bool {
         self.request.kinds.is_empty() || self.request.kinds.contains(&kind.into())
+    }
+
+    fn is_in_content(&self) -> bool {
+        self.request.in_content && !self.request.is_exact
     }
 
     fn wants_any(&self, kinds: &[WorkKind]) -> bool {
@@ -236,6 +246,12 @@ impl<'s> Search<'s> {
         }
         Ok(all)
     }
+}
+
+/// The form of a mere id or address would be in every error that has one.
+fn error_form(text: &str) -> Option<Needle> {
+    let form = text::fingerprint(text);
+    (form != text && form.contains(char::is_alphabetic)).then(|| Needle::new(&form))
 }
 
 /// A ULID or a UUID is the same id in either letter case.

@@ -139,6 +139,7 @@ async fn by_id(call: &Call, kind: WorkKind, mut pager: Pager) -> Answer {
             namespace: call.namespace(),
             text: call.text("text"),
             is_exact: false,
+            in_content: false,
             kinds: Vec::from_iter((kind != WorkKind::Unspecified).then_some(kind.into())),
             next_page_token,
         };

@@ -96,7 +96,7 @@ fn explainable(context: &Context<'_>, found: &FoundWork) -> Option<Target> {
         WorkKind::FunctionRun => Target { function_run_id: id, ..place },
         WorkKind::TaskQueue => Target { task_queue: id, ..place },
         WorkKind::EventName => Target { event_name: id, ..place },
-        WorkKind::Event | WorkKind::Unspecified => return None,
+        WorkKind::Event | WorkKind::WorkflowType | WorkKind::Unspecified => return None,
     })
 }
 

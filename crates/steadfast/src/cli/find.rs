@@ -1,4 +1,4 @@
-//! `steadfast find`: finds any work by its id, or by a part of it.
+//! `steadfast find`: finds any work by its id or its content.
 
 use proto::steadfast::api::v1::{FindWorkRequest, FoundWork, WorkKind};
 
@@ -15,6 +15,7 @@ pub(super) async fn find(context: &Context<'_>, asked: &Find) -> Result<()> {
         namespace: context.namespace.clone(),
         text: asked.text.clone(),
         is_exact: asked.exact,
+        in_content: !asked.ids,
         kinds: asked.kinds.iter().map(|kind| on_the_wire(*kind).into()).collect(),
         ..Default::default()
     };
@@ -23,7 +24,8 @@ pub(super) async fn find(context: &Context<'_>, asked: &Find) -> Result<()> {
         let page = context.call(request.clone()).await?;
         listing.add(&page.found)?;
         if page.next_page_token.is_empty() || listing.wanted() == 0 {
-            let none = "No id matches. To search in data, see --text of job list, event list and function runs.";
+            let none =
+                if asked.ids || asked.exact { "No id matches." } else { "Nothing has this text." };
             return listing.end(!page.next_page_token.is_empty(), none);
         }
         listing.searched(page.progress.unwrap_or_default());
@@ -44,6 +46,7 @@ fn on_the_wire(kind: FoundKind) -> WorkKind {
         FoundKind::FunctionRun => WorkKind::FunctionRun,
         FoundKind::Event => WorkKind::Event,
         FoundKind::EventName => WorkKind::EventName,
+        FoundKind::WorkflowType => WorkKind::WorkflowType,
     }
 }
 
@@ -56,7 +59,9 @@ pub(super) fn command(context: &Context<'_>, found: &FoundWork) -> Option<String
     let (id, queue) = (found.id.as_str(), found.job_queue.as_str());
     let why = |flags: &[(&str, &str)]| context.command("why", &[], flags);
     match found.kind() {
-        WorkKind::Workflow => context.command("why", &[id], &[]),
+        WorkKind::Workflow if found.matched_field.is_empty() => context.command("why", &[id], &[]),
+        WorkKind::Workflow => context.command("why", &[id], &[("--run-id", &found.run_id)]),
+        WorkKind::WorkflowType => context.command("workflow list", &[], &[("--type", id)]),
         WorkKind::Activity => why(&[("--activity-id", id)]),
         WorkKind::Schedule => why(&[("--schedule-id", id)]),
         WorkKind::Job => why(&[("--job-queue", queue), ("--job-id", id)]),
@@ -72,14 +77,22 @@ pub(super) fn command(context: &Context<'_>, found: &FoundWork) -> Option<String
 }
 
 impl Item for FoundWork {
-    const COLUMNS: &'static [Column] =
-        &[Whole("KIND"), Whole("ID"), Whole("QUEUE"), Whole("STATE"), Cut("NAME"), Cut("CREATED")];
+    const COLUMNS: &'static [Column] = &[
+        Whole("KIND"),
+        Whole("ID"),
+        Whole("QUEUE"),
+        Whole("STATE"),
+        Cut("NAME"),
+        Cut("CREATED"),
+        Cut("MATCH"),
+    ];
 
     fn cells(&self, context: &Context<'_>) -> Vec<String> {
         let Self { id, own_id, job_queue, state, name, .. } = self.clone();
         let name = if own_id.is_empty() { name } else { format!("{own_id} ({name})") };
         let time = context.short_time(of_wire(self.create_time));
-        vec![kind_word(self.kind()), id, job_queue, state, name, time]
+        let matched = given(&self.matched_field).map(|field| format!("{field}: {}", self.excerpt));
+        vec![kind_word(self.kind()), id, job_queue, state, name, time, matched.unwrap_or_default()]
     }
 
     fn json(&self, context: &Context<'_>) -> Json {
@@ -88,6 +101,7 @@ impl Item for FoundWork {
             "ownId": given(&self.own_id), "queue": given(&self.job_queue),
             "name": given(&self.name), "state": given(&self.state),
             "createdAt": rfc_3339(of_wire(self.create_time)), "isExact": self.is_exact,
+            "matchedField": given(&self.matched_field), "excerpt": given(&self.excerpt),
             "command": command(context, self),
         }
     }

@@ -27,10 +27,11 @@ Examples:
   steadfast why --job-queue emails --job-id 7     a job, or without its id the queue
   steadfast why order-1 -n billing --address steadfast.internal:7233")]
     Why(Why),
-    /// Find any work by its id, or by a part of it.
+    /// Find any work by its id, type, error, search attribute or data.
     #[command(after_help = "\
 Examples:
   steadfast find 1009
+  steadfast find ada@example.com
   steadfast find welcome --kind job,event -o json")]
     Find(Find),
     /// List, start, signal, query, cancel and reset workflows.
@@ -201,9 +202,13 @@ pub(crate) struct Why {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Find {
-    /// An id or a part of one, in any letter case.
+    /// The text to look for, in any letter case.
     #[arg(value_parser = parse_text)]
     pub text: String,
+
+    /// Look only in ids, which is faster.
+    #[arg(long)]
+    pub ids: bool,
 
     /// Only what has exactly this id.
     #[arg(long)]
@@ -233,6 +238,7 @@ pub(crate) enum FoundKind {
     FunctionRun,
     Event,
     EventName,
+    WorkflowType,
 }
 
 #[derive(Debug, Clone, Subcommand)]

@@ -88,7 +88,7 @@ pub fn in_use(names: &[String], found: &[FoundRows]) -> Result<Vec<(String, i64)
 /// What one step of a search has found.
 #[derive(Debug, Default)]
 pub struct Searched {
-    /// Those with the needle in one of their ids.
+    /// Those with the needle in one of their ids, or in their data if that is searched.
     pub events: Vec<Event>,
     /// The names with the needle, each with the time of its latest event in this step.
     pub names: Vec<(String, i64)>,
@@ -104,6 +104,7 @@ pub struct Searched {
 /// The next query.
 pub fn search(
     needle: &Needle,
+    in_data: bool,
     before: i64,
     found_max: usize,
     found: &[FoundRows],
@@ -121,7 +122,8 @@ pub fn search(
         if needle.is_in(&event.name) && searched.names.iter().all(|(name, _)| *name != event.name) {
             searched.names.push((event.name.clone(), event.time));
         }
-        if needle.is_in(&event.id) || needle.is_in(&event.own_id) {
+        let has_id = needle.is_in(&event.id) || needle.is_in(&event.own_id);
+        if has_id || (in_data && needle.is_in_json(event.data())) {
             searched.events.push(event);
         }
     }

@@ -8,6 +8,7 @@ pub(crate) mod filter;
 pub(crate) mod list;
 pub(crate) mod typed;
 
+use axum::response::{IntoResponse as _, Redirect, Response};
 use bytes::Bytes;
 use jiff::Timestamp;
 use maud::{Markup, html};
@@ -123,6 +124,13 @@ pub(crate) fn from_hex(text: &str) -> Bytes {
         u8::from_str_radix(pair, 16).unwrap_or_default()
     });
     pairs.collect()
+}
+
+/// The search for what was typed into the filter of a list, if that has no comparison.
+pub(crate) fn search_instead(view: &View, query: &str) -> Option<Response> {
+    let is_text = !query.is_empty() && !filter::looks_like_filter(query);
+    let address = Values::of([("q", query)]).after(&view.link(["find"]));
+    is_text.then(|| Redirect::to(&address).into_response())
 }
 
 #[cfg(test)]

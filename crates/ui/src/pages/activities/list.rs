@@ -8,7 +8,7 @@ use crate::kit::component::{condition, name, none, st, style};
 use crate::kit::listing::filter::{Filter, looks_like_filter, quoted};
 use crate::kit::listing::list::List;
 use crate::kit::listing::typed::Reader;
-use crate::kit::listing::{count_of, from_hex, pager, range, status_tab, to_hex};
+use crate::kit::listing::{count_of, from_hex, pager, range, search_instead, status_tab, to_hex};
 use crate::kit::payloads::AnyMessage;
 use crate::kit::values::Values;
 use crate::kit::view::View;
@@ -50,6 +50,9 @@ pub(super) async fn activities(view: View, values: Values) -> Result<Response, F
     let (found, error) = match found {
         Ok(found) => (found, None),
         Err(failure) if failure.code == Failure::INVALID_ARGUMENT && !list.query.is_empty() => {
+            if let Some(search) = search_instead(&view, &list.query) {
+                return Ok(search);
+            }
             (ListActivityExecutionsResponse::default(), Some(failure.message))
         }
         Err(failure) => return Err(failure),

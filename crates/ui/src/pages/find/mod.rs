@@ -1,4 +1,4 @@
-//! The search box: takes any id, a part of one, or a filter.
+//! The search box: takes any text, or a filter.
 
 mod page;
 mod results;

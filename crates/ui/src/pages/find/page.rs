@@ -2,7 +2,7 @@
 
 use crate::kit::api::Failure;
 use crate::kit::component::found::{address, is_counter};
-use crate::kit::component::{name, none, work_filter, workflows_address};
+use crate::kit::component::{none, work_filter, workflows_address};
 use crate::kit::listing::filter::looks_like_filter;
 use crate::kit::listing::{from_hex, to_hex};
 use crate::kit::values::Values;
@@ -14,13 +14,11 @@ use proto::steadfast::api::v1::{FindWorkRequest, FindWorkResponse, SearchProgres
 use super::results;
 use crate::frame::{Page, Place};
 
-/// For this many job queues, the page offers a search in the data.
-const QUEUES_MAX: usize = 12;
-
 fn request(view: &View, text: &str) -> FindWorkRequest {
     FindWorkRequest {
         namespace: view.namespace.clone(),
         text: text.to_owned(),
+        in_content: true,
         ..FindWorkRequest::default()
     }
 }
@@ -75,13 +73,11 @@ pub(super) async fn show(view: View, values: Values) -> Result<Response, Failure
     {
         return Ok(Redirect::to(&address(&view, only, text)).into_response());
     }
-    let (tables, queues) =
-        tokio::join!(results::tables(&view, &answer.found, text), job_queues(&view));
+    let tables = results::tables(&view, &answer.found, text).await;
     let content = html! {
         @if answer.found.is_empty() { (nothing(&values, &answer)) }
         (tables)
         (progress(&view, &values, &answer))
-        (in_data(&view, text, &queues))
     };
     Ok(page(&view, typed, content).await)
 }
@@ -97,13 +93,13 @@ async fn page(view: &View, text: &str, content: Markup) -> Response {
     let main = html! {
         h1 { "Find" }
         form.row action=(view.link(["find"])) {
-            label.sr for="f" { "An id, a part of one, or a filter for workflows" }
+            label.sr for="f" { "A text, or a filter for workflows" }
             input.code id="f" name="q" size="20" value=(text) autocomplete="off" spellcheck="false"
-                placeholder="An id, a part of one, or a filter";
+                placeholder="An id, a type, an error, any value, or a filter";
             button.btn.go { "Find" }
         }
         @if text.is_empty() {
-            p.soft { "It finds workflows, activities, jobs, function runs, events, queues, functions and schedules, in any letter case." }
+            p.soft { "It finds ids, types, queues, schedules, errors, search attributes, and the data of jobs and events, in any letter case." }
         }
         (content)
     };
@@ -115,23 +111,23 @@ async fn page(view: &View, text: &str, content: Markup) -> Response {
 fn nothing(values: &Values, answer: &FindWorkResponse) -> Markup {
     match (answer.next_page_token.is_empty(), values.has("more")) {
         (false, false) => {
-            none("No id has this text so far", "The search has not reached the oldest work yet.")
+            none("Nothing has this text so far", "The search has not reached the oldest work yet.")
         }
         (false, true) => none(
-            "No further id has this text so far",
+            "Nothing else has this text so far",
             "The search has not reached the oldest work yet.",
         ),
         (true, true) => {
-            none("No further id has this text", "The search has reached the oldest work.")
+            none("Nothing else has this text", "The search has reached the oldest work.")
         }
         (true, false) => none(
-            "No id has this text",
-            "Work that has ended is deleted after the retention period. Other namespaces were not searched.",
+            "Nothing has this text",
+            "Work that has ended is deleted after the retention period. Other namespaces, and the inputs and results of workflows, were not searched.",
         ),
     }
 }
 
-/// `seen` in the address is how many ids the earlier pages have looked at, and `more` says that they have found something.
+/// `seen` in the address is how many items the earlier pages have looked at, and `more` says that they have found something.
 fn progress(view: &View, values: &Values, answer: &FindWorkResponse) -> Markup {
     let progress = answer.progress.unwrap_or_default();
     let examined = progress.examined.saturating_add(values.parsed("seen").unwrap_or(0));
@@ -141,34 +137,12 @@ fn progress(view: &View, values: &Values, answer: &FindWorkResponse) -> Markup {
         .with("seen", examined.to_string())
         .with("more", if has_found { "1" } else { "" })
         .after(&view.link(["find"]));
-    // Each kind has got to another time, and work may have come since the search began.
+    // Work may have come since the search began.
     let total = if progress.total > 0 { progress.total.max(examined) } else { 0 };
+    // Each kind has got to another time.
     let progress = SearchProgress { examined, total, reached_time: None };
-    work_filter::progress(
-        view,
-        &progress,
-        "id",
-        Some(&*next).filter(|_| !answer.next_page_token.is_empty()),
-    )
-}
-
-async fn job_queues(view: &View) -> Vec<String> {
-    let queues = view.in_time(crate::kit::component::job::all_queues(view)).await;
-    queues.and_then(Result::ok).unwrap_or_default().into_iter().map(|queue| queue.name).collect()
-}
-
-fn in_data(view: &View, text: &str, queues: &[String]) -> Markup {
-    let search = |path: String| Values::of([("q", text)]).after(&path);
-    html! {
-        section.flow {
-            h2 { "Search the data for this text" }
-            p.row {
-                a.tag href=(search(view.link(["events"]))) { "Events" }
-                @for queue in queues.iter().take(QUEUES_MAX) {
-                    a.tag href=(search(view.link(["job-queues", queue]))) { "Jobs of " (name::shown(queue, 40)) }
-                }
-                @if queues.len() > QUEUES_MAX { a href=(view.link(["job-queues"])) { "Choose another queue" } }
-            }
-        }
+    if answer.next_page_token.is_empty() {
+        return html! { p.row.pad.soft id="progress" { "The search is complete. " (work_filter::looked_at(view, &progress, "item")) } };
     }
+    work_filter::progress(view, &progress, "item", Some(&next))
 }

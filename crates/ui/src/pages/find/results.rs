@@ -1,7 +1,7 @@
 //! The results of a search, by kind.
 
 use crate::kit::component::condition::Conditions;
-use crate::kit::component::found::{KINDS, address, conditions, is_by_run_id, is_counter, state};
+use crate::kit::component::found::{KINDS, address, conditions, is_counter, is_of_one_run, state};
 use crate::kit::component::name;
 use crate::kit::view::View;
 use crate::kit::words::time;
@@ -34,10 +34,11 @@ pub(super) async fn tables(view: &View, found: &[FoundWork], text: &str) -> Mark
 }
 
 fn row(view: &View, work: &FoundWork, text: &str, conditions: Option<&Conditions>) -> Markup {
+    let has_run_id = work.matched_field.is_empty() && is_of_one_run(work, text);
     let details = [
         ("in queue ", work.job_queue.as_str()),
         ("the sender’s id is ", work.own_id.as_str()),
-        ("run ", if is_by_run_id(work, text) { work.run_id.as_str() } else { "" }),
+        ("run ", if has_run_id { work.run_id.as_str() } else { "" }),
     ];
     html! {
         tr {
@@ -49,6 +50,9 @@ fn row(view: &View, work: &FoundWork, text: &str, conditions: Option<&Conditions
                 @if !work.name.is_empty() { (name::shown(&work.name, 60)) }
                 @for (label, value) in details.into_iter().filter(|(_, value)| !value.is_empty()) {
                     " " span.soft { (label) (name::shown(value, ID_MAX)) }
+                }
+                @if !work.matched_field.is_empty() {
+                    " " span.from { span.soft { (name::shown(&work.matched_field, 60)) } " " code { (work.excerpt) } }
                 }
             }
             td { (state(work, conditions)) }

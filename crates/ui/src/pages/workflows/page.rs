@@ -9,7 +9,7 @@ use crate::kit::component::{icon, none, problem, trend};
 use crate::kit::listing::filter::{Filter, quoted};
 use crate::kit::listing::list::List;
 use crate::kit::listing::typed::Reader;
-use crate::kit::listing::{STUCK, from_hex, in_words, pager, range, to_hex};
+use crate::kit::listing::{STUCK, from_hex, in_words, pager, range, search_instead, to_hex};
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::number;
@@ -113,6 +113,9 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
     let (mut rows, refusal) = match found {
         Ok(found) => (found, None),
         Err(failure) if failure.code == Failure::INVALID_ARGUMENT => {
+            if let Some(search) = search_instead(&view, &list.query) {
+                return Ok(search);
+            }
             match refused_filter::explain(&view, &list, failure, &known.attributes).await {
                 Some(refusal) => (ListWorkflowExecutionsResponse::default(), Some(refusal)),
                 // The filter is fine, so the page token is not: it is from another list, or cut.

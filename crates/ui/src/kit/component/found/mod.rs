@@ -7,12 +7,14 @@ use proto::steadfast::api::v1::{Condition, FoundWork, WorkKind};
 use proto::temporal::api::common::v1::WorkflowExecution;
 
 use super::condition::{self, Conditions};
-use super::{st, style, workflow_address};
+use super::{st, style, workflow_address, workflows_address};
+use crate::kit::listing::filter::quoted;
 use crate::kit::values::Values;
 use crate::kit::view::View;
 
 /// Each kind with its heading and with what one of it is called. Those of which there are few come first.
-pub(crate) const KINDS: [(WorkKind, &str, &str); 11] = [
+pub(crate) const KINDS: [(WorkKind, &str, &str); 12] = [
+    (WorkKind::WorkflowType, "Workflow types", "workflow type"),
     (WorkKind::JobQueue, "Job queues", "job queue"),
     (WorkKind::TaskQueue, "Task queues", "task queue"),
     (WorkKind::Function, "Functions", "function"),
@@ -36,19 +38,23 @@ pub(crate) fn is_counter(work: &FoundWork) -> bool {
     work.kind() == WorkKind::Job && work.id.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Whether the text has found a run by its run id. It need not be the latest run of its id then.
-pub(crate) fn is_by_run_id(work: &FoundWork, text: &str) -> bool {
-    !work.run_id.is_empty() && !text::search::Needle::new(text).is_in(&work.id)
+/// Whether the text has found a run by its run id or its content. It need not be the latest run of its id then.
+pub(crate) fn is_of_one_run(work: &FoundWork, text: &str) -> bool {
+    let has_id = work.matched_field.is_empty() && text::search::Needle::new(text).is_in(&work.id);
+    !work.run_id.is_empty() && !has_id
 }
 
 /// The page of what a search for `text` has found.
 pub(crate) fn address(view: &View, work: &FoundWork, text: &str) -> String {
     let (id, queue) = (work.id.as_str(), work.job_queue.as_str());
-    let run_id = if is_by_run_id(work, text) { work.run_id.as_str() } else { "" };
+    let run_id = if is_of_one_run(work, text) { work.run_id.as_str() } else { "" };
     match work.kind() {
         WorkKind::Workflow | WorkKind::Unspecified => workflow_address(view, id, run_id),
         WorkKind::Activity if run_id.is_empty() => view.link(["activities", id]),
         WorkKind::Activity => view.link(["activities", id, run_id]),
+        WorkKind::WorkflowType => {
+            workflows_address(view, &format!("WorkflowType = {}", quoted(id)))
+        }
         WorkKind::Schedule => view.link(["schedules", id]),
         WorkKind::TaskQueue => view.link(["task-queues", id]),
         WorkKind::Job => view.link(["job-queues", queue, "jobs", id]),

@@ -1,0 +1,86 @@
+//! Says which field of a run, a job or an event has the text of a search.
+
+use engine::events::function_run::listed::Listed;
+use engine::events::functions::Event;
+use engine::execution::Kind;
+use engine::jobs::api::Job;
+use engine::search::search_attributes::PROBLEM_ERROR;
+use prost::Message as _;
+use proto::steadfast::api::v1::FoundWork;
+use proto::temporal::api::common::v1::SearchAttributes;
+use store::Row;
+
+use super::Search;
+
+/// How many characters an excerpt has on each side of the text.
+const CONTEXT: usize = 40;
+
+/// A field that has the text.
+pub(super) struct Match {
+    field: String,
+    excerpt: String,
+}
+
+impl Match {
+    pub(super) fn add_to(self, work: FoundWork) -> FoundWork {
+        FoundWork { matched_field: self.field, excerpt: self.excerpt, ..work }
+    }
+}
+
+impl Search<'_> {
+    /// The type of a workflow and the function of a run are results of their own, and do not make each run one.
+    pub(super) fn in_row(&self, kind: Kind, row: &Row) -> Option<Match> {
+        match kind {
+            Kind::FunctionRun => self.in_error(&Listed::of_memo(&row.memo)?.error),
+            Kind::Workflow => self.in_attributes(row),
+            _ => self.in_text("type", &row.workflow_type).or_else(|| self.in_attributes(row)),
+        }
+    }
+
+    pub(super) fn in_job(&self, job: &Job) -> Option<Match> {
+        let in_data = || self.in_json("data", &job.data.as_ref()?.text);
+        self.in_text("name", &job.name).or_else(|| self.in_error(job.error())).or_else(in_data)
+    }
+
+    pub(super) fn in_event(&self, event: &Event) -> Option<Match> {
+        self.in_json("data", event.data())
+    }
+
+    /// The attributes of the namespace, and the error of a workflow. The server's other attributes are not the user's words.
+    fn in_attributes(&self, row: &Row) -> Option<Match> {
+        let attributes = SearchAttributes::decode(row.search_attributes.clone()).ok()?;
+        let in_value = |name: &String, json: &[u8]| match name.as_str() {
+            PROBLEM_ERROR => self.in_error_form(&serde_json::from_slice::<String>(json).ok()?),
+            _ if self.namespace.search_attributes.contains_key(name) => {
+                self.in_json(name, str::from_utf8(json).ok()?)
+            }
+            _ => None,
+        };
+        let all = attributes.indexed_fields.iter();
+        let matches = all.filter_map(|(name, value)| in_value(name, &value.data));
+        matches.min_by(|one, other| one.field.cmp(&other.field))
+    }
+
+    /// A workflow's row has its error with `#` for each id and address, so an error that is pasted whole is compared in that form.
+    fn in_error_form(&self, form: &str) -> Option<Match> {
+        let has_form = self.error_form.as_ref().is_some_and(|needle| needle.is_in(form));
+        self.in_error(form).or_else(|| has_form.then(|| self.matched("error", form)))
+    }
+
+    fn in_error(&self, error: &str) -> Option<Match> {
+        self.in_text("error", error)
+    }
+
+    fn in_text(&self, field: &str, text: &str) -> Option<Match> {
+        self.needle.is_in(text).then(|| self.matched(field, text))
+    }
+
+    fn in_json(&self, field: &str, json: &str) -> Option<Match> {
+        let excerpt = || self.needle.excerpt_of_json(json, CONTEXT);
+        self.needle.is_in_json(json).then(|| Match { field: field.to_owned(), excerpt: excerpt() })
+    }
+
+    fn matched(&self, field: &str, text: &str) -> Match {
+        Match { field: field.to_owned(), excerpt: self.needle.excerpt(text, CONTEXT) }
+    }
+}
