@@ -160,6 +160,18 @@ has_stream!(
     own::CreateStreamTokenRequest
 );
 
+impl HasStream for own::AppendLogRequest {
+    fn stream(&self) -> Option<&own::StreamAddress> {
+        self.owner.as_ref()
+    }
+}
+
+impl HasStream for own::ReadLogRequest {
+    fn stream(&self) -> Option<&own::StreamAddress> {
+        self.owner.as_ref()
+    }
+}
+
 /// A workflow or an activity of it, a standalone activity, or a schedule.
 pub(crate) fn explained(request: &ExplainExecutionRequest) -> About<'_> {
     match request.schedule_id() {

@@ -28,6 +28,7 @@ type Capability = (u32, &'static str);
 const STREAMS: Capability = (level::STREAMS, "streams");
 const CONTINUATIONS: Capability = (level::FAILED_WORK, "continuations from a failed step");
 const JOB_STEPS: Capability = (level::DURABLE_JOBS, "steps in jobs");
+const LOGS: Capability = (level::DURABLE_JOBS, "the logs of runs");
 const OUTBOX: Capability = (level::DURABLE_JOBS, "the outbox");
 const PAUSED_FUNCTIONS: Capability = (level::BULK, "paused functions");
 
@@ -82,6 +83,8 @@ fn needed(request: &dyn Any) -> Option<Capability> {
         .or_else(|| row.always::<own::DescribeStreamRequest>(STREAMS))
         .or_else(|| row.always::<own::ListStreamsRequest>(STREAMS))
         .or_else(|| row.always::<own::DeleteStreamRequest>(STREAMS))
+        .or_else(|| row.always::<own::AppendLogRequest>(LOGS))
+        .or_else(|| row.always::<own::ReadLogRequest>(LOGS))
         .or_else(|| row.always::<own::ChangeRecurringWorkRequest>((level::RECURRING, "changes of recurring work")))
 }
 

@@ -11,7 +11,9 @@ use engine::jobs::api::operation;
 use futures_util::future::BoxFuture;
 use node::quotas::{Charge, Cost, Holder, InProgress, Limit, Refusal};
 use node::registry::namespaces::Entry;
-use proto::steadfast::api::v1::{AppendStreamRequest, CreateStreamRequest, ReadJobsRequest};
+use proto::steadfast::api::v1::{
+    AppendLogRequest, AppendStreamRequest, CreateStreamRequest, ReadJobsRequest,
+};
 use proto::temporal::api::enums::v1::ResourceExhaustedCause;
 use rpc::connections::ClientConnection;
 
@@ -79,7 +81,9 @@ fn is_for_work(request: &dyn Any, metadata: &Metadata, entry: Option<&Entry>) ->
 fn is_output(request: &dyn Any, about: &About<'_>) -> bool {
     let About::Stream(to) = about else { return false };
     let owners = [&to.workflow_id, &to.activity_id, &to.job_id, &to.function_run_id];
-    (request.is::<CreateStreamRequest>() || request.is::<AppendStreamRequest>())
+    (request.is::<CreateStreamRequest>()
+        || request.is::<AppendStreamRequest>()
+        || request.is::<AppendLogRequest>())
         && owners.iter().any(|id| !id.is_empty())
 }
 

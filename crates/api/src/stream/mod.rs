@@ -1,5 +1,5 @@
 //! The RPCs of streams (docs/internals/streams.md). [`workflow`] serves the stream that a workflow has through Temporal's Workflow
-//! Streams, and [`token`] lets a browser read a stream.
+//! Streams, [`log`] the log of a run, and [`token`] lets a browser read a stream.
 //!
 //! May use the node, and what the RPCs share.
 
@@ -8,6 +8,7 @@ pub(crate) mod create_stream;
 pub(crate) mod delete_stream;
 pub(crate) mod describe_stream;
 pub(crate) mod list_streams;
+pub(crate) mod log;
 pub(crate) mod read_stream;
 pub(crate) mod token;
 pub(crate) mod workflow;

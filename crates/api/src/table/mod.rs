@@ -33,7 +33,8 @@ use super::saved_view::*;
 use super::schedule::*;
 use super::storage::describe_storage;
 use super::stream::{
-    append_stream, create_stream, delete_stream, describe_stream, list_streams, read_stream, token,
+    append_stream, create_stream, delete_stream, describe_stream, list_streams, log, read_stream,
+    token,
 };
 use super::task_queue::*;
 use super::worker::*;
@@ -194,6 +195,8 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(describe_stream::handle,                          Namespace,  stream_address,      ReadOrWork),
         rpc(list_streams::handle,                             Namespace,  stream_address,      ReadOrWork),
         rpc(delete_stream::handle,                            Namespace,  stream_address,      Write),
+        rpc(log::append,                                      Namespace,  stream_address,      Worker).counted().adds_work(),
+        rpc(log::read,                                        Namespace,  stream_address,      ReadOrWork).small(),
         rpc(token::create,                                    Namespace,  stream_address,      ReadOrWork),
 
         // Why something is not progressing

@@ -14,6 +14,8 @@ use crate::values::limits::Limits;
 use crate::values::rejection::Rejection;
 
 const NAME_MAX: usize = 255;
+/// The name of the stream that is the log of a run. No caller can name it, because it has a control character.
+const LOG_NAME: &str = "\u{1}log";
 
 /// An address that names at most one owner.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,6 +49,21 @@ impl Address {
     /// It names several owners or half of one, or an id is not allowed.
     pub fn of_owner(wire: Option<&StreamAddress>, limits: &Limits) -> Result<Self, Rejection> {
         let wire = StreamAddress { name: String::new(), ..wire.cloned().unwrap_or_default() };
+        Self::parsed(wire, limits)
+    }
+
+    /// The address of the log of a run.
+    ///
+    /// # Errors
+    /// As [`Self::of_owner`], or it names neither a workflow nor a function run.
+    pub fn of_log(owner: Option<&StreamAddress>, limits: &Limits) -> Result<Self, Rejection> {
+        let wire =
+            StreamAddress { name: LOG_NAME.to_owned(), ..owner.cloned().unwrap_or_default() };
+        if wire.workflow_id.is_empty() && wire.function_run_id.is_empty() {
+            return Err(Rejection::invalid(
+                "The owner of a log needs a workflow id or the id of a function run.",
+            ));
+        }
         Self::parsed(wire, limits)
     }
 
@@ -87,6 +104,15 @@ impl Address {
     /// Whether it names the stream that a workflow has through Temporal's Workflow Streams.
     pub fn is_of_library(&self) -> bool {
         self.wire.name.is_empty() && !self.wire.workflow_id.is_empty()
+    }
+
+    pub fn is_log(&self) -> bool {
+        is_log(&self.wire)
+    }
+
+    /// The owner of this stream while a run is its owner's latest. A log belongs to one run, and other streams to its whole chain.
+    pub fn owner_in(&self, run: Owner) -> Owner {
+        if self.is_log() { Owner { incarnation: run.run_id.clone(), ..run } } else { run }
     }
 
     /// The kind and the id of the owner, if that is an execution.
@@ -162,12 +188,16 @@ impl Address {
 
 impl Display for Address {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        formatter.write_str("the stream")?;
-        if !self.wire.name.is_empty() {
+        formatter.write_str(if self.is_log() { "the log" } else { "the stream" })?;
+        if !self.wire.name.is_empty() && !self.is_log() {
             write!(formatter, " {:?}", self.wire.name)?;
         }
         self.owner_words().map_or(Ok(()), |owner| write!(formatter, " of {owner}"))
     }
+}
+
+pub(super) fn is_log(wire: &StreamAddress) -> bool {
+    wire.name == LOG_NAME
 }
 
 /// What the index rows of the streams of a queue's jobs have as their root.

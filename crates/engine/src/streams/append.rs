@@ -4,6 +4,7 @@ use proto::steadfast::api::v1::{AppendStreamRequest, AppendStreamResponse, Strea
 
 use super::Reason;
 use super::offset::Position;
+use super::outline::LOG_BYTES_MAX;
 use super::producer::request_of;
 use super::record::ChangeKind;
 use super::state::State;
@@ -30,7 +31,7 @@ pub(super) fn append(
         state.outline.closer() == Some(asked.id.as_str())
             && state.judge(asked, &request.messages, work) == Ok(Verdict::First)
     };
-    if state.outline.is_closed() && !producer.is_some_and(reopens) {
+    if state.outline.is_closed() && !state.outline.is_log() && !producer.is_some_and(reopens) {
         return state.append_to_closed(&request);
     }
     state.check_content_type(&request)?;
@@ -152,6 +153,10 @@ impl State {
     }
 
     fn check_room(&self, appended: &Appended, limits: &Limits) -> Result<(), Rejection> {
+        if self.outline.is_full_log() {
+            let predicate = format!("is full: its limit is {LOG_BYTES_MAX} bytes");
+            return Err(self.outline.refusal(Reason::Full, &predicate));
+        }
         let head = &self.outline.head;
         let (max, unit, setting) = if head.appends >= limits.stream_appends_max as u64 {
             (limits.stream_appends_max, "appends", "maxAppends")

@@ -67,7 +67,7 @@ pub(crate) fn create(
     if let Some(current) = current.as_deref().filter(stays) {
         return existing(current, &created, request.closed);
     }
-    if owner.as_ref().is_some_and(|owner| !owner.is_open()) {
+    if !address.is_log() && owner.as_ref().is_some_and(|owner| !owner.is_open()) {
         let message = format!("{address} cannot be created, because its owner has ended");
         return Err(refusal(Reason::Closed, message));
     }
@@ -105,7 +105,7 @@ fn existing(
         Some(format!("exists with the content type {}", own.content_type))
     } else if (own.ttl, own.expire_time) != (asked.ttl, asked.expire_time) {
         Some("exists with another TTL or expiry time".to_owned())
-    } else if outline.is_closed() == closed || outline.closer().is_some() {
+    } else if outline.is_closed() == closed || outline.closer().is_some() || outline.is_log() {
         None
     } else if closed {
         Some("exists, and is open".to_owned())

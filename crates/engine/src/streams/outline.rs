@@ -6,12 +6,15 @@ use std::time::Duration;
 use proto::steadfast::api::v1::{StreamInfo, StreamProducer, StreamRefusal};
 use uuid::Uuid;
 
+use super::address::is_log;
 use super::offset::{Position, Start, tag_of};
 use super::validate::is_same_type;
 use super::{Address, Owner, Reason};
 use crate::values::formats::streams::{Created, Head};
 use crate::values::rejection::Rejection;
 use crate::values::time::{Timestamp, wire};
+
+pub(super) const LOG_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Clone, Debug)]
 pub struct Outline {
@@ -54,6 +57,16 @@ impl Outline {
     /// Whether a writer has closed it, or its owner has ended.
     pub fn is_closed(&self) -> bool {
         self.head.closed_by.is_some() || self.owner().is_some_and(|owner| !owner.is_open())
+    }
+
+    /// A log also takes appends after the end of its run, because no run waits for its lines.
+    pub fn is_log(&self) -> bool {
+        is_log(&self.created.address)
+    }
+
+    /// Whether it is a log that takes no more appends. It takes the one that crosses its limit, so that readers can see that.
+    pub fn is_full_log(&self) -> bool {
+        self.is_log() && self.head.size >= LOG_BYTES_MAX
     }
 
     /// The producer that has closed it, while its owner is open. A retry of that producer opens it again.

@@ -22,7 +22,7 @@ pub const RECURRING: u32 = 9;
 pub const ANY_IDS: u32 = 10;
 /// Continues workflows and function runs from their failed steps, and obeys the timeouts of job queues and `startWithinMs`.
 pub const FAILED_WORK: u32 = 11;
-/// The steps of jobs, and the receipts for the outbox of an application.
+/// The steps of jobs, the receipts for the outbox of an application, and the logs of runs.
 pub const DURABLE_JOBS: u32 = 12;
 
 /// The level of this version.

@@ -26,6 +26,7 @@ mod init;
 mod job;
 mod json;
 mod listing;
+mod logs;
 mod many;
 mod mcp;
 mod migrate;
@@ -201,6 +202,7 @@ async fn work(asked: &Work, style: page::Style) -> Result<ExitCode> {
         Work::Status(asked) => status::status(context, asked).await,
         Work::Why(asked) => why::why(context, asked).await,
         Work::Find(asked) => find::find(context, asked).await.map(succeeded),
+        Work::Logs(asked) => logs::logs(context, asked).await.map(succeeded),
         Work::Workflow(asked) => workflow::workflow(context, &asked.command).await,
         Work::Activity(asked) => activity::activity(context, &asked.command).await.map(succeeded),
         Work::Job(asked) => job::job(context, &asked.command).await,

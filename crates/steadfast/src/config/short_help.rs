@@ -38,6 +38,7 @@ const RARE_COMMANDS: &[&str] = &[
     "completions",
     "activity",
     "batch",
+    "audit",
 ];
 /// A line of text about a flag has at most this many characters.
 const WIDTH: usize = 64;

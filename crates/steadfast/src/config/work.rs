@@ -34,6 +34,12 @@ Examples:
   steadfast find ada@example.com
   steadfast find welcome --kind job,event -o json")]
     Find(Find),
+    /// Print the log of a workflow or a function run.
+    #[command(after_help = "\
+Examples:
+  steadfast logs order-1 --follow
+  steadfast logs order-1 --step charge -o json")]
+    Logs(Logs),
     /// List, start, signal, query, cancel and reset workflows.
     #[command(
         alias = "workflows",
@@ -118,6 +124,7 @@ impl Work {
             Self::Status(StatusArguments { calling, .. })
             | Self::Why(Why { calling, .. })
             | Self::Find(Find { calling, .. })
+            | Self::Logs(Logs { calling, .. })
             | Self::Workflow(InNamespace { calling, .. })
             | Self::Activity(InNamespace { calling, .. })
             | Self::Job(InNamespace { calling, .. })
@@ -220,6 +227,24 @@ pub(crate) struct Find {
 
     #[command(flatten)]
     pub limit: Limit,
+
+    #[command(flatten)]
+    pub calling: Calling,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Logs {
+    /// The id of a workflow, of one of its runs, or of a function run.
+    #[arg(value_parser = parse_text)]
+    pub id: String,
+
+    /// Print further lines as they come, until the run ends.
+    #[arg(short, long)]
+    pub follow: bool,
+
+    /// Only the lines of the steps or activities with this name.
+    #[arg(long, value_name = "NAME")]
+    pub step: Option<String>,
 
     #[command(flatten)]
     pub calling: Calling,

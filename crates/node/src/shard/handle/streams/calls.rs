@@ -49,7 +49,9 @@ impl Streams {
         let Found { id, owner, view } = self.find(namespace, address, NO_ENTRIES).await?;
         match &owner {
             None if address.has_owner() => return Err(address.no_owner().into()),
-            Some(owner) if view.is_none() => self.check_count(namespace, address, owner).await?,
+            Some(owner) if view.is_none() && !address.is_log() => {
+                self.check_count(namespace, address, owner).await?
+            }
             _ => {}
         }
         let create = Box::new(Create { address: address.clone(), owner, request });
@@ -124,6 +126,16 @@ impl Streams {
         Ok(info(&view, address))
     }
 
+    /// Whether the run of a log has ended, and the log if it has one.
+    pub async fn find_log(
+        &self,
+        namespace: &Arc<Namespace>,
+        address: &Address,
+    ) -> Result<(bool, Option<View>), CallError> {
+        let Found { owner, view, .. } = self.find(namespace, address, NO_ENTRIES).await?;
+        Ok((!owner.is_some_and(|run| run.is_open()), view))
+    }
+
     pub async fn delete_stream(
         &self,
         namespace: &Arc<Namespace>,
@@ -149,7 +161,7 @@ impl Streams {
         let describe = |key: ExecutionKey| async move {
             let view = self.view(namespace, &key.id, Some(key.run_id), NO_ENTRIES).await?;
             let view = self.settled(namespace, view, NO_ENTRIES).await?;
-            Ok::<_, CallError>(view.map(|view| info(&view, address)))
+            Ok::<_, CallError>(view.filter(|view| !view.is_log()).map(|view| info(&view, address)))
         };
         let keys = Vec::from_iter(page.rows.into_iter().map(|(key, _)| key));
         let all: Vec<_> =

@@ -30,7 +30,7 @@ impl Streams {
         match (address.execution(), address.job()) {
             (Some(execution), _) => {
                 let run = self.run(namespace, execution, address.run_id()).await?;
-                Ok(Some(run.ok_or_else(|| address.no_owner())?.0))
+                Ok(Some(address.owner_in(run.ok_or_else(|| address.no_owner())?.0)))
             }
             (None, Some(job)) => Ok(self
                 .shards
@@ -51,6 +51,10 @@ impl Streams {
         let Some(execution) = address.execution() else {
             return Ok(self.named_owner(namespace, address).await?.filter(is_same));
         };
+        if address.is_log() {
+            let run = self.run(namespace, execution, known.run_id()).await?;
+            return Ok(run.map(|(run, _)| address.owner_in(run)));
+        }
         let current = self.run(namespace, execution, None).await?;
         let mut last = current.map(|(owner, _)| owner).filter(is_same);
         let mut next = known.run_id().filter(|_| last.is_none());
