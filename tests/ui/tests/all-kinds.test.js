@@ -26,7 +26,7 @@ test('the overview shows failed jobs, and only the kinds that the namespace uses
   await jobs('reports', 'pause');
   await jobs('reports', 'add');
   const { page, close } = await open(s.path());
-  await reloadUntil(page, '#problems, #notes', /2 jobs.*<b>no mailbox<\/b>.*reports/s);
+  await reloadUntil(page, '#problems, #notes', /2\s+Failed: job queue mail.*<b>no mailbox<\/b>.*reports/s);
   assert.equal(await text(page, 'h1'), '1 thing needs attention');
   assert.equal(await text(page, '.nav [href$="job-queues"] .n'), '1');
   assert.equal(await page.getByRole('img', { name: 'Failed jobs, last three hours: 2' }).count(), 1);

@@ -58,7 +58,8 @@ test('a workflow type has charts', async () => {
 test('an expected error leaves the overview, and can be brought back', async () => {
   const { page, close } = await open(s.path());
   await check(page, 'overview-with-errors');
-  await page.locator('.prob li', { hasText: 'declined' }).getByRole('link', { name: 'Mark as expected…' }).click();
+  await page.locator('.problems tbody', { hasText: 'declined' }).locator('summary').click();
+  await page.locator('.problems tbody', { hasText: 'declined' }).getByRole('link', { name: 'Mark as expected…' }).click();
   await page.getByLabel('Note').fill('Customers retry <b>themselves</b>');
   await check(page, 'mark-as-expected');
   await page.getByRole('button', { name: 'Mark as expected' }).click();
@@ -71,6 +72,6 @@ test('an expected error leaves the overview, and can be brought back', async () 
   await page.getByRole('button', { name: 'Report again' }).click();
   await page.getByText('No error is marked as expected').waitFor();
   await page.locator('.crumb a').click();
-  await page.getByText('<i>card</i> of # declined').waitFor();
+  await page.locator('#problems .error').getByText('<i>card</i> of # declined').waitFor();
   await close();
 });

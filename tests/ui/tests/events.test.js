@@ -86,7 +86,7 @@ test('an event shows what it did, and a run why it waits', async () => {
   }
 
   await click(page, 'link', 'Overview');
-  await shows(page, /1 run of shop-points failed with an error not seen before: .*<b>no such account<\/b>/);
+  await shows(page, /Failed: function shop-points\s.*<b>no such account<\/b>/);
   await page.getByRole('link', { name: 'Events', exact: true }).click();
   for (const [search, expected] of [['nord', /shop-gift/], ["event.data.customer == 'sued'", /No such event/], ['event.data.x == (', /column/]]) {
     await page.getByLabel('Find events').fill(search);

@@ -103,7 +103,7 @@ test('a run that is stuck has that word everywhere', async () => {
   }
   await checkPage(s.path('function-runs'), 'function-runs-all');
   await page.goto(new URL(s.path(), page.url()).href);
-  await reloadUntil(page, 'main', /1 run of shop-sync is stuck/);
+  await reloadUntil(page, '#problems', /Warning\s+1\s+Keeps failing: function shop-sync\s+.*CRM answered 401/);
   await close();
 });
 

@@ -15,6 +15,9 @@ test('what needs attention comes first', async () => {
   await s.start('c', { queue: 'invoices', type: 'Invoice' });
   await reloadUntil(page, '#problems', /invoices/);
   assert.equal(await text(page, 'h1'), '1 thing needs attention');
+  assert.match(await text(page, '#problems tbody tr:not(.more)'), /^Warning\s+1\s+No worker: task queue invoices\s.* ago\s+Start a worker$/s);
+  assert.match(await text(page, '#health'), /Workflows\s+1 problem\s+1 running/);
+  await page.locator('#problems summary').click();
   await page.getByRole('link', { name: 'Why?' }).click();
   await page.waitForURL(/(workflows\/c|task-queues\/invoices)/);
   await close();
@@ -31,4 +34,20 @@ test('the numbers of workflow types and task queues are there', async () => {
   assert.match(await text(page, '#queues tr:has-text("parcels")'), /^parcels\s+1\s+.*none$/s);
   await close();
   await checkPage(s.path(), 'overview');
+});
+
+test('the first screen has ten problems with their errors, the worst first', async () => {
+  const errors = ['declined', 'expired', 'locked', 'refused', 'stolen', 'unknown', 'unsigned', 'void', 'worn', 'wrong'];
+  for (const [index, error] of [...errors, 'stolen', 'stolen'].entries()) {
+    await s.start(`payment-${index}`, { queue: 'done', type: 'Payment' });
+    await s.work(fail(`the card is ${error}`), 'done');
+  }
+  const { page, close } = await open(s.path());
+  await reloadUntil(page, '#problems tbody:first-of-type', /^Error\s+3\s+Failed: workflow Payment\s+.*the card is stolen\s.* ago\s+Continue these/s);
+  await reloadUntil(page, '#problems', /^(?=.*worn)(?=.*wrong).*Warning[^]*$/s);
+  const tenth = await page.locator('#problems tbody').nth(9).boundingBox();
+  assert.ok(tenth.y + tenth.height <= 900);
+  assert.match(await page.locator('#problems tbody').last().innerText(), /^Warning/);
+  await close();
+  await checkPage(s.path(), 'overview-with-problems');
 });

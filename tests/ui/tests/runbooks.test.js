@@ -13,7 +13,8 @@ after(() => s.close());
 /// Follows the link to the runbook in a part of a page, and returns the heading to which it leads.
 async function runbookOf(path, part) {
   const { page, close } = await open(path);
-  await reloadUntil(page, part, /Runbook/);
+  await reloadUntil(page, part, /Runbook|Severity/);
+  if (part === '#problems') await page.locator('#problems summary').first().click();
   await page.locator(part).getByRole('link', { name: /^Runbook/ }).first().click();
   await page.waitForURL(/\/runbooks\//);
   const heading = await text(page, 'h1');

@@ -76,7 +76,7 @@ describe('the small SDK', { concurrency: true }, () => {
     await checkLayout(page, 'small-sdk-stuck');
 
     await page.goto(new URL(s.path(), page.url()).href);
-    await reloadUntil(page, '#problems', /1 order workflow is stuck at the step charge.*503 from the bank/s);
+    await reloadUntil(page, '#problems', /1\s+Step keeps failing: workflow order.*503 from the bank/s);
     assert.doesNotMatch(await text(page, '#problems'), /Retry these/);
     await close();
   });

@@ -46,6 +46,7 @@ fn broken(crontab: &Crontab, file: &CrontabFile) -> Problem {
         level: Level::Error.into(),
         since: file.report_time,
         error: format!("{} {}", file.account(), file.path),
+        error_text: file.error.clone(),
         ..problem(crontab, Reason::CrontabBroken, sentence, detail)
     }
 }

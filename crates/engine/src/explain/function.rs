@@ -409,6 +409,7 @@ pub fn stuck_runs(
         began.unwrap_or_default().text("The server retries as long as a run has attempts left.");
     Problem {
         error: form.to_owned(),
+        error_text: form.to_owned(),
         function_run_id: example.unwrap_or_default(),
         since: since.map(Timestamp::to_proto),
         ..problem(Level::Warning, Reason::FunctionFails, function_id, count, [sentence, detail])

@@ -165,6 +165,8 @@ pub fn stuck(group: &Group, oldest: Option<(WorkflowExecution, Explanation)>) ->
         }
         _ => detail,
     };
+    let error_text =
+        why.as_ref().filter(|_| is_step).map_or(&group.error, |why| &why.summary).clone();
     let detail = match example.clone().zip(why.and_then(|why| why.sentence)).filter(|_| is_step) {
         Some((run, sentence)) => {
             let said = Words::from(sentence).of(&Target::Workflow(run.clone()));
@@ -182,6 +184,8 @@ pub fn stuck(group: &Group, oldest: Option<(WorkflowExecution, Explanation)>) ->
         query,
         example,
         activity_type: if is_step { String::new() } else { group.activity.clone() },
+        workflow_type: group.workflow_type.clone(),
+        error_text,
         ..Problem::default()
     }
 }
@@ -210,6 +214,8 @@ pub fn new_failure(group: &Group, first: (WorkflowExecution, Timestamp)) -> Prob
         query,
         example: Some(example),
         activity_type: group.activity.clone(),
+        workflow_type: group.workflow_type.clone(),
+        error_text: group.error.clone(),
         ..Problem::default()
     }
 }
@@ -275,6 +281,7 @@ fn coarse(group: &Group, sentence: Words, query: String) -> Problem {
         count: i64::try_from(group.count).unwrap_or(i64::MAX),
         query,
         activity_type: group.activity.clone(),
+        workflow_type: group.workflow_type.clone(),
         ..Problem::default()
     }
 }

@@ -83,7 +83,10 @@ impl Recurring {
         let removed = self.removed().map(|finding| (Level::Info, finding));
         let (level, finding) = removed.or_else(|| self.trouble().map(|it| (it.level(), it)))?;
         let id = |kind| if self.key.kind() == kind { self.key.id.clone() } else { String::new() };
+        let failure =
+            self.health.failure.as_ref().filter(|_| finding.reason == Reason::ScheduleActionFails);
         Some(Problem {
+            error_text: failure.map(|run| run.error.clone()).unwrap_or_default(),
             level: level.into(),
             reason: finding.reason.into(),
             sentence: Some(finding.sentence.end()),

@@ -1,12 +1,15 @@
 //! Is everything fine? If not: what is wrong, since when, and how much work it affects.
 
+mod health;
 mod other_kinds;
+mod problems;
+mod words;
 
 use crate::kit::account::READ;
 use crate::kit::api::Failure;
 use crate::kit::component::chart::{Event, Line, axis, bars, line};
 use crate::kit::component::first_steps::{FirstSteps, Template};
-use crate::kit::component::{level_icon, name, problem, workflows_address};
+use crate::kit::component::{name, problem, workflows_address};
 use crate::kit::listing::filter::quoted;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number, span, span_text, time};
@@ -15,8 +18,8 @@ use futures_util::future::join4;
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
-    ClusterProblem, GetStatisticsRequest, GetStatisticsResponse, Level, ListProblemsResponse,
-    ListTaskQueuesRequest, Problem, Reason, StatisticsPoint, WorkflowTypeStatistics,
+    GetStatisticsRequest, GetStatisticsResponse, ListProblemsResponse, ListTaskQueuesRequest,
+    StatisticsPoint, WorkflowTypeStatistics,
 };
 use proto::temporal::api::workflowservice::v1::list_worker_deployments_response::WorkerDeploymentSummary;
 use proto::temporal::api::workflowservice::v1::{
@@ -24,7 +27,9 @@ use proto::temporal::api::workflowservice::v1::{
 };
 use runbooks::Runbook;
 
+use self::health::{Kind, Tile};
 use self::other_kinds::OtherKinds;
+use self::problems::Row;
 use super::{expected_errors, storage};
 use crate::frame::{Page, Place};
 use crate::pages::nodes::sites;
@@ -38,8 +43,7 @@ const SHOWN: SignedDuration = SignedDuration::from_hours(3);
 const WEEK: SignedDuration = SignedDuration::from_hours(7 * 24);
 /// The server counts what happens in five minutes.
 const POINT: SignedDuration = SignedDuration::from_mins(5);
-/// How many problems, workflow types and task queues the page shows.
-const PROBLEMS_MAX: usize = 50;
+/// How many workflow types and task queues the page shows.
 const TYPES_MAX: usize = 15;
 const QUEUES_MAX: usize = 10;
 
@@ -85,16 +89,21 @@ async fn overview(view: View) -> Result<Response, Failure> {
     let has_workflows = !has_no_workflows
         || others.is_empty()
         || statistics.points.iter().any(|it| it.started_count > 0);
-    let (title, rest) =
-        (title(problems.len() + of_sites.len() + of_storage.len()), rest(found, has_workflows));
+    let storage = view.link(["storage"]);
+    let of_sites = of_sites.iter().map(|it| Row::of_server(it, "/nodes", Runbook::for_cluster(it)));
+    let of_storage =
+        of_storage.iter().map(|it| Row::of_server(it, &storage, Runbook::for_storage(it)));
+    let of_work = problems.into_iter().map(|it| Row::of_work(&view, it));
+    let problems = Vec::from_iter(of_sites.chain(of_storage).chain(of_work));
+    let notes = Vec::from_iter(notes.into_iter().map(|it| Row::of_work(&view, it)));
+    let title = title(problems.len());
     let expected = expected_errors::read(&view).await.unwrap_or_default();
     let new_build = new_build(&view, &deployments.unwrap_or_default().worker_deployments);
     let main = html! {
-        div.row id="title" data-live { h1 { (title) } " " span.soft { (rest) @if let Some(at) = old { " As of " (view.when(at)) "." } } }
+        div.row id="title" data-live { h1 { (title) } " " span.soft { @if let Some(at) = old { "As of " (view.when(at)) "." } } }
+        (tiles(&view, found, has_workflows, &others, &statistics.points))
         div id="problems" data-live {
-            (of_server(&of_sites, "/nodes", Runbook::for_cluster))
-            (of_server(&of_storage, &view.link(["storage"]), Runbook::for_storage))
-            (listed_problems(&view, &problems))
+            (problems::table(&view, "Problems", problems))
             @if !expected.is_empty() {
                 p.pad.soft { a href=(view.link(["expected-errors"])) { (counted(expected.len() as i64, "expected error")) } " not shown." }
             }
@@ -102,7 +111,7 @@ async fn overview(view: View) -> Result<Response, Failure> {
         section id="notes" data-live hidden[notes.is_empty()] {
             @if !notes.is_empty() {
                 div.head { h2 { "Waiting" } " " span.soft { "nothing to do, if this is what you expect" } }
-                (listed_problems(&view, &notes))
+                (problems::table(&view, "Waiting", notes))
             }
         }
         @if has_workflows {
@@ -128,33 +137,21 @@ async fn overview(view: View) -> Result<Response, Failure> {
     Ok(Page::new(Place::Overview, title, main).show(&view).await)
 }
 
-/// Problems of the whole server. `page` has the details.
-fn of_server(
-    problems: &[ClusterProblem],
-    page: &str,
-    help: fn(&ClusterProblem) -> Runbook,
+/// A tile for each kind of work that the namespace uses.
+fn tiles(
+    view: &View,
+    found: &ListProblemsResponse,
+    has_workflows: bool,
+    others: &OtherKinds,
+    points: &[StatisticsPoint],
 ) -> Markup {
+    let counts = [(found.running_count, "running"), (found.stuck_count, "stuck")];
+    let workflows = has_workflows.then_some(Tile { kind: Kind::Workflows, counts });
+    let points = Series::hours(points, view.now, SignedDuration::ZERO);
     html! {
-        @if !problems.is_empty() {
-            ul.prob {
-                @for problem in problems {
-                    li class=(if problem.is_critical { "is-bad" } else { "is-warn" }) {
-                        (level_icon(if problem.is_critical { Level::Error } else { Level::Warning }))
-                        div { p { b { (problem.summary) } } p { (problem::advice(problem)) } }
-                        div.row { a href=(help(problem).path()) { "Runbook" } a href=(page) { "Why?" } }
-                    }
-                }
-            }
+        section.cols.tiles id="health" aria-label="Health" data-live {
+            @for tile in workflows.into_iter().chain(others.tiles(found)) { (tile.shown(view, found, &points)) }
         }
-    }
-}
-
-fn listed_problems(view: &View, problems: &[&Problem]) -> Markup {
-    html! {
-        @if !problems.is_empty() {
-            ul.prob { @for problem in problems.iter().take(PROBLEMS_MAX) { (problem::shown(view, problem)) } }
-        }
-        @if problems.len() > PROBLEMS_MAX { p.soft { "The first " (PROBLEMS_MAX) " of " (problems.len()) "." } }
     }
 }
 
@@ -194,31 +191,6 @@ fn title(problems: usize) -> String {
         1 => "1 thing needs attention".to_owned(),
         count => format!("{count} things need attention"),
     }
-}
-
-/// What is fine.
-fn rest(found: &ListProblemsResponse, has_workflows: bool) -> String {
-    let all_wait =
-        found.problems.iter().any(|problem| problem.reason() == Reason::ServerRefusesWrites);
-    let progress = |running: i64, stuck: i64, one: &str| match running {
-        _ if all_wait => format!("{} in total.", counted(running, one)),
-        1 if stuck > 0 => format!("The {one} is stuck."),
-        _ if stuck > 0 => format!(
-            "{} of {} make progress or wait as designed.",
-            number(running - stuck),
-            counted(running, one)
-        ),
-        1 => format!("The {one} makes progress or waits as designed."),
-        _ => format!("All {} make progress or wait as designed.", counted(running, one)),
-    };
-    let workflows = match found.running_count {
-        0 => has_workflows.then(|| "No workflow is running.".to_owned()),
-        running => Some(progress(running, found.stuck_count, "running workflow")),
-    };
-    let running = found.running_function_count;
-    let functions =
-        (running > 0).then(|| progress(running, found.stuck_function_count, "open function run"));
-    Vec::from_iter(workflows.into_iter().chain(functions)).join(" ")
 }
 
 /// The numbers of the charts, the oldest first. The last five minutes are not over, so they are left out.
@@ -434,34 +406,6 @@ mod tests {
         let week = 7 * 24 * 60;
         let series = Series::new(&points(recent.clone().map(|at| at + week).chain(recent)), now);
         assert_eq!(series.week_ago.len(), 36);
-    }
-
-    #[test]
-    fn the_rest_is_counted() {
-        let found = |running_count, stuck_count| ListProblemsResponse {
-            running_count,
-            stuck_count,
-            ..ListProblemsResponse::default()
-        };
-        let with_functions = ListProblemsResponse {
-            running_function_count: 4,
-            stuck_function_count: 1,
-            ..found(0, 0)
-        };
-        assert_eq!(
-            rest(&with_functions, false),
-            "3 of 4 open function runs make progress or wait as designed."
-        );
-        let rest = |found: &ListProblemsResponse| rest(found, true);
-        assert_eq!(rest(&found(0, 0)), "No workflow is running.");
-        assert_eq!(
-            rest(&found(18_412, 0)),
-            "All 18,412 running workflows make progress or wait as designed."
-        );
-        assert_eq!(
-            rest(&found(10, 3)),
-            "7 of 10 running workflows make progress or wait as designed."
-        );
     }
 
     #[test]

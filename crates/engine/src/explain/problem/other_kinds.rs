@@ -93,6 +93,7 @@ pub fn new_function_failure(group: &Group, (first, at): (WorkflowExecution, Time
         since: Some(at.to_proto()),
         function_id: group.workflow_type.clone(),
         error: group.error.clone(),
+        error_text: group.error.clone(),
         function_run_id: first.workflow_id,
         ..Problem::default()
     }

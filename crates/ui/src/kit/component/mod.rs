@@ -194,6 +194,13 @@ pub(crate) fn text(view: &View, text: Option<&Text>) -> Markup {
     html! { @for span in &spans { (linked(view, span)) } }
 }
 
+/// As [`text`], for a place that is a control itself, and so can have no links.
+pub(crate) fn unlinked(view: &View, sentence: Option<&Text>) -> Markup {
+    let mut sentence = sentence.cloned().unwrap_or_default();
+    sentence.spans.iter_mut().for_each(|span| span.link = None);
+    text(view, Some(&sentence))
+}
+
 /// The server writes "at" before each time. That does not fit before "tomorrow 06:00" or "3 Mar 06:00".
 fn before_time(text: &str, time: &str) -> String {
     match text.strip_suffix("at ").filter(|rest| rest.ends_with(' ') && time.contains(' ')) {

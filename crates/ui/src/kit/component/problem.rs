@@ -49,7 +49,7 @@ pub(crate) fn needs_attention(problem: &Problem) -> bool {
 }
 
 /// The page that explains a problem.
-fn explaining_page(view: &View, problem: &Problem) -> Option<String> {
+pub(crate) fn explaining_page(view: &View, problem: &Problem) -> Option<String> {
     if let Some(key) = &problem.recurring {
         return Some(recurring::address(view, key));
     }
@@ -76,7 +76,7 @@ fn explaining_page(view: &View, problem: &Problem) -> Option<String> {
 }
 
 /// The page that confirms an action on all that have a problem, and the words of its button.
-fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str)> {
+pub(crate) fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str)> {
     let Problem { query, job_queue, function_id, error, .. } = problem;
     let with_error = work_filter::of_group(error, true);
     Some(match problem.reason() {
@@ -109,13 +109,18 @@ fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str
 
 /// Only the remedy is a button. The page behind "Why?" has all other actions.
 fn buttons(view: &View, problem: &Problem) -> Markup {
-    let markable =
-        problem.error_key.as_ref().and_then(|key| Some((work_type::of_key(key)?, &key.error)));
     html! {
-        @if let Some((work, error)) = markable { (work_type::mark_link(view, work, error)) }
+        (mark_link(view, problem))
         @if let Some((address, words)) = action_on_all(view, problem) { a.btn href=(address) { (words) } }
         @if let Some(why) = explaining_page(view, problem) { a href=(why) { "Why?" } }
     }
+}
+
+/// The link that marks its error as expected, if that is possible.
+pub(crate) fn mark_link(view: &View, problem: &Problem) -> Markup {
+    let markable =
+        problem.error_key.as_ref().and_then(|key| Some((work_type::of_key(key)?, &key.error)));
+    html! { @if let Some((work, error)) = markable { (work_type::mark_link(view, work, error)) } }
 }
 
 /// Whether an action is for the subject of this page, whose title has the same button.

@@ -16,6 +16,7 @@ use proto::steadfast::api::v1::{
 };
 use proto::steadfast::jobs::v1::{Counts, Queue};
 
+use super::health::{Kind, Tile};
 use super::{Series, begin_of_charts};
 use crate::pages::task_queues::of_jobs::{self, signed, waiting};
 
@@ -55,6 +56,20 @@ impl OtherKinds {
             && self.functions.as_ref().is_some_and(|(_, has_app)| !has_app)
     }
 
+    pub(super) fn tiles(&self, found: &ListProblemsResponse) -> impl Iterator<Item = Tile> {
+        let jobs = self.queues.as_deref().filter(|queues| !queues.is_empty()).map(|queues| Tile {
+            kind: Kind::Jobs,
+            counts: [
+                (sum(queues, |counts| counts.active), "active"),
+                (sum(queues, waiting), "waiting"),
+            ],
+        });
+        let counts =
+            [(found.running_function_count, "open"), (found.stuck_function_count, "stuck")];
+        let has_functions = self.functions.as_ref().is_some_and(|(all, _)| !all.is_empty());
+        jobs.into_iter().chain(has_functions.then_some(Tile { kind: Kind::Functions, counts }))
+    }
+
     pub(super) fn shown(
         &self,
         view: &View,
@@ -82,14 +97,11 @@ fn jobs(
     found: &ListProblemsResponse,
     points: &[StatisticsPoint],
 ) -> Markup {
-    let sum = |count: fn(&Counts) -> u64| {
-        signed(queues.iter().filter_map(|it| it.counts.as_ref()).map(count).sum())
-    };
     let figures = [
-        ("Waiting", sum(waiting)),
-        ("Active", sum(|counts| counts.active)),
-        ("Delayed", sum(|counts| counts.delayed)),
-        ("Failed", sum(|counts| counts.failed)),
+        ("Waiting", sum(queues, waiting)),
+        ("Active", sum(queues, |counts| counts.active)),
+        ("Delayed", sum(queues, |counts| counts.delayed)),
+        ("Failed", sum(queues, |counts| counts.failed)),
     ];
     html! {
         (head("Jobs", &view.link(["job-queues"]), queues.len()))
@@ -100,6 +112,10 @@ fn jobs(
         }
         (of_jobs::table(view, queues, &found.problems, ROWS_MAX))
     }
+}
+
+fn sum(queues: &[Queue], count: fn(&Counts) -> u64) -> i64 {
+    signed(queues.iter().filter_map(|it| it.counts.as_ref()).map(count).sum())
 }
 
 fn function_runs(
