@@ -91,6 +91,28 @@ impl Place {
         GROUPS.into_iter().flatten().find(|entry| entry.place == self)
     }
 
+    fn icon(self) -> &'static str {
+        match self {
+            Self::Overview | Self::Namespaces => "n-home",
+            Self::Workflows => "n-flow",
+            Self::Activities => "k-act",
+            Self::JobQueues => "n-list",
+            Self::Events => "k-signal",
+            Self::Functions => "k-code",
+            Self::Schedules => "k-timer",
+            Self::Batches => "n-many",
+            Self::TaskQueues => "n-chip",
+            Self::WorkerDeployments => "s-next",
+            Self::Quotas | Self::LimitRules => "n-gauge",
+            Self::Storage => "n-disk",
+            Self::NexusEndpoints => "k-update",
+            Self::Server | Self::Nodes => "n-rack",
+            Self::Access => "i-key",
+            Self::Runbooks => "n-book",
+            Self::Find => "i-find",
+        }
+    }
+
     pub(crate) fn is_in_namespace(self) -> bool {
         self.entry().is_some_and(|entry| !entry.path.starts_with('/'))
     }
@@ -165,7 +187,7 @@ impl<'v> Navigation<'v> {
             path => self.view.link([path]),
         };
         let (count, what) = self.attention(entry.place);
-        html! { li { a href=(address) aria-current=[self.marks(entry.place)] { (entry.name) (badge(count, what)) } } }
+        html! { li { a href=(address) aria-current=[self.marks(entry.place)] { (icon(entry.place.icon())) (entry.name) (badge(count, what)) } } }
     }
 }
 
