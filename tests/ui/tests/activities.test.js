@@ -170,3 +170,11 @@ test('any id, type and message is shown as text', async () => {
   await close();
   await h.close();
 });
+
+test('short arguments share a figure, whose download has them all', async () => {
+  await s.startActivity('two-arguments', { input: ['a', 2] });
+  const { page, close } = await open(s.path('activities', 'two-arguments'));
+  const file = await page.request.get(await page.getByLabel('Download data').evaluate((link) => link.href));
+  assert.deepEqual(await file.json(), ['a', 2]);
+  await close();
+});

@@ -51,7 +51,7 @@ test('a page shows all data decoded, after one call', async () => {
   assert.match(await page.locator('#facts').innerText(), /team\s+blue/);
   assert.ok(!(await page.locator('main').innerText()).includes('binary/encrypted'));
   const [file] = await Promise.all([page.waitForEvent('download'), page.locator('#data').getByLabel('Download input').first().click()]);
-  assert.equal(await readFile(await file.path(), 'utf8'), '{"order":"<b>48213</b>"}');
+  assert.equal(await readFile(await file.path(), 'utf8'), '[{"order":"<b>48213</b>"},\n"second"]');
   await close();
 });
 

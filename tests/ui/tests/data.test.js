@@ -30,7 +30,7 @@ test('JSON is indented and coloured, and stays folded while the progress rises',
   assert.equal(await pre.innerText(), JSON.stringify(ORDER, null, 2));
   const colours = await pre.locator('[class^=json]').evaluateAll((tokens) => tokens.map((token) => getComputedStyle(token).color));
   assert.equal(new Set(colours).size, 3);
-  assert.equal(await text(page, '#why'), 'What is it doing?');
+  assert.equal(await page.locator('#answer:not(.why)').getAttribute('aria-label'), 'What is it doing?');
   await checkLayout(page, 'job-with-progress');
   await checkAccessibility(page);
 
@@ -92,7 +92,8 @@ test('a run shows its summary and details, and says once that it has completed',
 test('a direction control in a name does not reverse the sentence after it', async () => {
   await queueOf(s, 'a\u2069\u2069\u202eb').work('fail', { error: 'no' });
   const { page, close } = await open(s.path());
-  await reloadUntil(page, '#problems', /has failed/);
+  await reloadUntil(page, '#problems', /Failed/);
+  await page.locator('#problems summary').click();
   const [first, second] = await page.locator('#problems p', { hasText: 'has failed' }).evaluate((sentence) => {
     const words = [...sentence.childNodes].find((node) => node.data?.includes('has failed'));
     return [1, 2].map((at) => {

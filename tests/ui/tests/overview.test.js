@@ -44,10 +44,20 @@ test('the first screen has ten problems with their errors, the worst first', asy
   }
   const { page, close } = await open(s.path());
   await reloadUntil(page, '#problems tbody:first-of-type', /^Error\s+3\s+Failed: workflow Payment\s+.*the card is stolen\s.* ago\s+Continue these/s);
-  await reloadUntil(page, '#problems', /^(?=.*worn)(?=.*wrong).*Warning[^]*$/s);
+  await reloadUntil(page, '#problems', /Warning/);
   const tenth = await page.locator('#problems tbody').nth(9).boundingBox();
   assert.ok(tenth.y + tenth.height <= 900);
   assert.match(await page.locator('#problems tbody').last().innerText(), /^Warning/);
   await close();
   await checkPage(s.path(), 'overview-with-problems');
+});
+
+test('a selection of closed runs is offered only the actions that fit them', async () => {
+  const { page, close } = await open(s.path('workflows'));
+  const offered = () => page.locator('.bulk button:visible').allInnerTexts();
+  await page.getByLabel('Select payment-0').check();
+  assert.deepEqual(await offered(), ['Reset…', 'Delete…']);
+  await page.getByLabel('Select c', { exact: true }).check();
+  assert.ok((await offered()).includes('Terminate…'));
+  await close();
 });

@@ -66,9 +66,9 @@ test('start again: the input is the same, byte for byte, unless somebody changes
   await page.getByLabel('Argument 3').fill('3');
   await page.getByLabel('Workflow id').fill(`${handle.workflowId}-again`);
   await page.getByRole('button', { name: 'Start workflow' }).click();
-  await page.locator('#data').locator(`[data-source='{"id":  9007199254740993, "total": 12.00}']`).first().waitFor();
+  await page.locator('#data').locator(`[data-source='[{"id":  9007199254740993, "total": 12.00},"second",3]']`).first().waitFor();
   await page.waitForLoadState();
-  assert.match(await page.locator('#data').innerText(), /3 of 3/);
+  assert.match(await page.locator('#data').innerText(), /3 values/);
   await close();
 });
 

@@ -86,16 +86,38 @@ pub(crate) fn why(
     if says_only_completed(explanation) {
         return html! { section id="answer" data-live hidden {} };
     }
-    // The page of a job has its progress and its times.
-    let is_routine = explanation.reason() == Reason::JobRuns
-        && explanation.evidence.iter().all(|it| it.level() == Level::Info);
+    if is_healthy(explanation) {
+        return html! {
+            section.row id="answer" aria-label=(question) data-live {
+                p { (text(view, explanation.sentence.as_ref())) }
+                @for buttons in actions { (buttons) }
+            }
+        };
+    }
     html! {
         section class={ "why " (style.class) } aria-labelledby="why" id="answer" data-live {
             h2 id="why" { (question) }
             (why_say(view, explanation))
-            @if !is_routine { (why_cols(view, explanation, actions, help)) }
+            (why_cols(view, explanation, actions, help))
         }
     }
+}
+
+/// Whether the work runs or waits as its code says, and the server knows of nothing to warn about.
+fn is_healthy(explanation: &Explanation) -> bool {
+    const ROUTINE: [Reason; 8] = [
+        Reason::ActivityRuns,
+        Reason::WorkflowCodeRuns,
+        Reason::WaitsForSignal,
+        Reason::Sleeps,
+        Reason::JobRuns,
+        Reason::NoJobWaits,
+        Reason::FunctionRuns,
+        Reason::WaitsForEvent,
+    ];
+    matches!(explanation.condition(), Condition::Running | Condition::Waiting)
+        && ROUTINE.contains(&explanation.reason())
+        && explanation.evidence.iter().all(|it| matches!(it.level(), Level::Info | Level::Ok))
 }
 
 /// Whether it adds nothing to the state beside the title: no evidence, no error and no link.

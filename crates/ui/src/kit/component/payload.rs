@@ -6,7 +6,7 @@ use std::cell::Cell;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
-use proto::temporal::api::common::v1::Payload;
+use proto::temporal::api::common::v1::{Payload, Payloads};
 
 use super::icon;
 pub(crate) use crate::kit::view::LEFT_OUT;
@@ -36,6 +36,8 @@ impl Room {
 const FIGURE_BYTES: usize = 4_000;
 /// The most values of one kind that a page shows.
 const FIGURES_MAX: usize = 5;
+/// The most short values that share a figure.
+const SHORT_VALUES_MAX: usize = 10;
 
 fn metadata<'a>(payload: &'a Payload, key: &str) -> Cow<'a, str> {
     payload.metadata.get(key).map_or(Cow::Borrowed(""), |value| String::from_utf8_lossy(value))
@@ -94,6 +96,18 @@ pub(crate) fn attribute(view: &View, payload: &Payload) -> String {
     match single.or_else(|_| serde_json::from_str(stored)) {
         Ok(texts) => texts.iter().map(|text| one(text)).collect::<Vec<_>>().join(", "),
         Err(_) => stored.to_owned(),
+    }
+}
+
+/// Several payloads as one: a JSON array if all are text, and else the encoded message `Payloads`.
+pub(crate) fn joined(payloads: &[Payload]) -> Payload {
+    match payloads.iter().map(text).collect::<Option<Vec<_>>>() {
+        Some(texts) => json(format!("[{}]", texts.join(",\n"))),
+        None => Payload {
+            metadata: [("encoding".to_owned(), "binary/protobuf".into())].into(),
+            data: prost::Message::encode_to_vec(&Payloads { payloads: payloads.to_vec() }).into(),
+            ..Payload::default()
+        },
     }
 }
 
@@ -213,6 +227,15 @@ pub(crate) fn figures(title: &str, payloads: &[Payload], download: &str, room: &
         return html! { figure { figcaption { b { (title) } } pre { i { "Too large for this page. " (link) } } } };
     }
     let count = payloads.len();
+    if let Some(list) = short_list(payloads) {
+        return figure(
+            title,
+            &counted(count as i64, "value"),
+            &json(list),
+            &format!("{download}&index=all"),
+            FIGURE_BYTES,
+        );
+    }
     html! {
         @for (index, payload) in payloads.iter().enumerate().take(FIGURES_MAX) {
             @let place = if count > 1 { format!("{} of {count}", index + 1) } else { String::new() };
@@ -221,6 +244,13 @@ pub(crate) fn figures(title: &str, payloads: &[Payload], download: &str, room: &
         }
         @if count > FIGURES_MAX { p.soft { (counted((count - FIGURES_MAX) as i64, "more value")) } }
     }
+}
+
+/// Several short JSON values as one list, each as it was stored.
+fn short_list(payloads: &[Payload]) -> Option<String> {
+    let short = |payload| text(payload).filter(|text| text.len() <= PREVIEW_BYTES && is_json(text));
+    let texts = payloads.iter().map(short).collect::<Option<Vec<_>>>()?;
+    (2..=SHORT_VALUES_MAX).contains(&texts.len()).then(|| format!("[{}]", texts.join(",")))
 }
 
 /// Something that has no data yet, or never will.
@@ -246,6 +276,16 @@ mod tests {
         );
         let page = figure("Input", "", &json("\"<script>ä\""), "/x", 10);
         assert!(page.into_string().contains("&quot;&lt;script&gt;<i>… 3 bytes more"));
+    }
+
+    #[test]
+    fn only_short_values_share_a_figure() {
+        let shown = |texts: &[&str]| {
+            let payloads = Vec::from_iter(texts.iter().map(|text| json(*text)));
+            figures("Input", &payloads, "/x?", &Room::new(1000)).into_string()
+        };
+        assert!(shown(&["1.0", "true", "null"]).contains(">[1.0,true,null]<"));
+        assert_eq!(shown(&["1", &"2".repeat(100)]).matches("<figure>").count(), 2);
     }
 
     #[test]

@@ -173,9 +173,12 @@ fn download(found: &DescribeActivityExecutionResponse, typed: &Typed) -> Result<
         (_, Some(Value::Result(result))) => Some(result),
         _ => None,
     };
-    let payload = payloads.and_then(|found| found.payloads.get(index));
+    let payload = payloads.and_then(|found| match typed.get("index") {
+        "all" if found.payloads.len() > 1 => Some(payload::joined(&found.payloads)),
+        _ => found.payloads.get(index).cloned(),
+    });
     let missing = || Failure::new(Failure::NOT_FOUND, "this activity has no such data");
-    Ok(payload::download(payload.cloned().ok_or_else(missing)?, part))
+    Ok(payload::download(payload.ok_or_else(missing)?, part))
 }
 
 fn facts(view: &View, info: &ActivityExecutionInfo) -> Markup {

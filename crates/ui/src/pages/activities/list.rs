@@ -212,7 +212,7 @@ fn row(
     let kind = row.activity_type.as_ref().map_or("", |kind| &kind.name);
     html! {
         tr {
-            td { input type="checkbox" name="run" value=(row.run_id) aria-label={ "Select " (text::cut(&row.activity_id, 60)) }; }
+            td { input type="checkbox" name="run" value=(row.run_id) data-closed[row.close_time.is_some()] aria-label={ "Select " (text::cut(&row.activity_id, 60)) }; }
             td { (st(&style, style.word)) }
             td.all {
                 a href=(view.link(["activities", &row.activity_id, &row.run_id])) { b { (name::shown(kind, 200)) } }

@@ -9,7 +9,7 @@ use crate::kit::account::WRITE;
 use crate::kit::words::number;
 use maud::{Markup, html};
 
-use self::operation::is_for;
+use self::operation::{is_for, is_for_open};
 use crate::pages::action::Action;
 use crate::routes::Routes;
 
@@ -45,7 +45,7 @@ pub(crate) fn bar(about: &str, conditions: &str, total: Option<i64>) -> Markup {
             }
             span.row.end {
                 @for action in actions {
-                    button.btn.kill[action.is_final()] name="action" value=(action.name()) {
+                    button.btn.kill[action.is_final()] name="action" value=(action.name()) data-for-open[is_for_open(action)] {
                         (action.verb()) "…"
                     }
                 }

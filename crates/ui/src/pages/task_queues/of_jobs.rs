@@ -45,7 +45,7 @@ pub(crate) fn table(
             thead {
                 tr {
                     th { "Job queue" } th { "State" } th.r { "Waiting" } th.r { "Active" } th.r { "Delayed" } th.r { "Failed" }
-                    th.r { "Workers" }
+                    th { span.sr { "Links" } }
                 }
             }
             tbody { @for (queue, counts, problem) in rows.iter().take(rows_max) { (row(view, queue, counts, *problem)) } }

@@ -1,4 +1,4 @@
-//! The attempts of an activity, or of a step of the small SDK: equal failures in a row are one line.
+//! The attempts of an activity, or of a step of the small SDK: failures in a row that differ only in ids are one line.
 
 use std::collections::HashMap;
 
@@ -151,6 +151,7 @@ pub(crate) struct Alike<'a> {
     pub(crate) first: &'a ActivityAttempt,
     pub(crate) last: &'a ActivityAttempt,
     pub(crate) count: usize,
+    /// That of the last one.
     failure: Option<&'a Failure>,
     /// The attempts count from 1 again here.
     follows_reset: bool,
@@ -170,8 +171,12 @@ pub(crate) fn fold(attempts: &[ActivityAttempt]) -> Vec<Alike<'_>> {
         // The server leaves out a failure that is the same as the one before.
         let same = lines.last().filter(|_| attempt.same_failure).and_then(|line| line.failure);
         let failure = same.or(attempt.failure.as_ref());
-        match lines.last_mut().filter(|_| attempt.same_failure && !follows_reset) {
+        let is_alike = |line: &&mut Alike<'_>| {
+            attempt.same_failure || line.failure.zip(failure).is_some_and(has_one_form)
+        };
+        match lines.last_mut().filter(is_alike).filter(|_| !follows_reset) {
             Some(line) => {
+                line.failure = failure;
                 line.last = attempt;
                 line.count += 1;
                 line.took = (line.took.0.min(span), line.took.1.max(span));
@@ -187,6 +192,11 @@ pub(crate) fn fold(attempts: &[ActivityAttempt]) -> Vec<Alike<'_>> {
         }
     }
     lines
+}
+
+/// Whether two failures differ only in ids and addresses, by the rule that groups problems.
+fn has_one_form((one, other): (&Failure, &Failure)) -> bool {
+    sdk_failures::failure::group(one) == sdk_failures::failure::group(other)
 }
 
 /// The table of attempts. `next` is the number and the time of the one that comes next.
@@ -271,7 +281,7 @@ mod tests {
     #[test]
     fn a_step_shows_as_many_of_its_latest_attempts_as_fit() {
         let failure = |number: usize| Failure {
-            message: number.to_string(),
+            message: "e".repeat(number % 7 + 1),
             stack_trace: "x".repeat(9000),
             ..Default::default()
         };
@@ -309,6 +319,18 @@ mod tests {
             .map(|line| (line.first.attempt, line.last.attempt, line.count))
             .collect();
         assert_eq!(lines, [(1, 1, 1), (2, 4, 3), (5, 5, 1)]);
+    }
+
+    #[test]
+    fn failures_that_differ_only_in_an_id_are_one_line() {
+        let attempts =
+            [(1, "request 48213907 failed"), (2, "request 77001234 failed"), (3, "timeout")].map(
+                |(attempt, text)| {
+                    let failure = Some(Failure { message: text.to_owned(), ..Default::default() });
+                    ActivityAttempt { attempt, failure, ..Default::default() }
+                },
+            );
+        assert_eq!(Vec::from_iter(fold(&attempts).iter().map(|line| line.count)), [2, 1]);
     }
 
     #[test]

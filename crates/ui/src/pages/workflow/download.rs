@@ -11,7 +11,7 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Redirect, Response};
 use bytes::Bytes;
 use futures_util::stream;
-use proto::temporal::api::common::v1::{Payload, Payloads, WorkflowExecution};
+use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::history::v1::HistoryEvent;
 
 use super::fields::{Value, fields, json};
@@ -82,18 +82,6 @@ async fn history(view: View, target: Target, options: Values) -> Result<Response
     Ok((headers, Body::from_stream(parts)).into_response())
 }
 
-/// Several payloads as one: a JSON array if all are text, and else the encoded message `Payloads`.
-fn joined(payloads: &[Payload]) -> Payload {
-    match payloads.iter().map(payload::text).collect::<Option<Vec<_>>>() {
-        Some(texts) => payload::json(format!("[{}]", texts.join(",\n"))),
-        None => Payload {
-            metadata: [("encoding".to_owned(), "binary/protobuf".into())].into(),
-            data: prost::Message::encode_to_vec(&Payloads { payloads: payloads.to_vec() }).into(),
-            ..Payload::default()
-        },
-    }
-}
-
 /// One payload of an event, or all of a field, decoded.
 async fn data(view: View, target: Target, options: Values) -> Result<Response, Failure> {
     let missing = || Failure::new(Failure::NOT_FOUND, "this event has no such data");
@@ -109,7 +97,7 @@ async fn data(view: View, target: Target, options: Values) -> Result<Response, F
     let fields = events.first().map(fields).unwrap_or_default();
     let found = fields.into_iter().find_map(|field| match field.value {
         Value::Data(payloads) if field.name == options.raw("field") => match options.raw("index") {
-            "all" if payloads.len() > 1 => Some(joined(&payloads)),
+            "all" if payloads.len() > 1 => Some(payload::joined(&payloads)),
             _ => payloads.into_iter().nth(index),
         },
         _ => None,

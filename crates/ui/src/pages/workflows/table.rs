@@ -143,7 +143,7 @@ fn row<'a>(
     };
     html! {
         tr {
-            td { input type="checkbox" name="run" value=(run_id) aria-label={ "Select " (text::cut(&workflow_id, 60)) }; }
+            td { input type="checkbox" name="run" value=(run_id) data-closed[row.close_time.is_some()] aria-label={ "Select " (text::cut(&workflow_id, 60)) }; }
             td { (st(&style, style.word)) }
             td.all {
                 a.id href=(workflow_address(view, &workflow_id, &run_id)) { (name::id(&workflow_id, SHOWN)) }
