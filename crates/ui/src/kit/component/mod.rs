@@ -18,6 +18,7 @@ pub(crate) mod problem;
 pub(crate) mod recurring;
 pub(crate) mod recurring_selection;
 pub(crate) mod role;
+pub(crate) mod run_log;
 pub(crate) mod trend;
 pub(crate) mod work_filter;
 pub(crate) mod work_type;
@@ -303,6 +304,15 @@ pub(crate) fn task_queue_address(view: &View, name: &str) -> String {
 /// The list of workflows that match a filter.
 pub(crate) fn workflows_address(view: &View, query: &str) -> String {
     Values::of([("query", query)]).after(&view.link(["workflows"]))
+}
+
+/// Tabs that lead to the parts of a run's page: the id and the title of each, and whether the page has it.
+pub(crate) fn parts(all: &[(&str, &str, bool)]) -> Markup {
+    html! {
+        nav.tabs.parts id="parts" aria-label="Parts of this run" data-live {
+            @for (id, title, _) in all.iter().filter(|(.., is_there)| *is_there) { a href={ "#" (id) } { (title) } }
+        }
+    }
 }
 
 /// Nothing here: what that means, and what to do.

@@ -2,7 +2,8 @@
 
 use crate::kit::api::Failure;
 use crate::kit::component::problem::action_buttons;
-use crate::kit::component::{copy, name, payload, st, style, why};
+use crate::kit::component::run_log::RunLog;
+use crate::kit::component::{copy, name, parts, payload, st, style, why};
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{counted, time};
@@ -40,10 +41,10 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let run = read(&view, &id).await?;
     let output = if run.status() == FunctionRunStatus::Completed { "Result" } else { "Error" };
     let results = run.steps.iter().map(|step| (&*step.id, unwrapped(&step.result_json)));
-    let parts = [(output, &*run.output_json), ("Events", &*run.events_json)];
+    let whole = [(output, &*run.output_json), ("Events", &*run.events_json)];
     if values.has("download")
         && let Some((name, json)) =
-            parts.into_iter().chain(results).find(|(name, _)| *name == values.get("download"))
+            whole.into_iter().chain(results).find(|(name, _)| *name == values.get("download"))
     {
         return Ok(payload::download(
             payload::json(json),
@@ -52,8 +53,12 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     }
     let about = ExplainExecutionRequest { function_run_id: id.clone(), ..Default::default() };
     let owner = StreamAddress { function_run_id: id.clone(), ..Default::default() };
-    let (explained, mentions, streams) =
-        tokio::join!(view.explain(about), mentions(&view, &run), Streams::of(&view, owner));
+    let (explained, mentions, streams, log) = tokio::join!(
+        view.explain(about),
+        mentions(&view, &run),
+        Streams::of(&view, owner.clone()),
+        RunLog::read(&view, owner)
+    );
     let style = explained
         .as_ref()
         .map_or(style_of(run.status(), run.is_stuck), |why| style(why.condition()));
@@ -82,8 +87,10 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             @if let Some(explained) = &explained { (why(&view, explained, &action_buttons(&view, explained), Runbook::for_function(explained))) }
             (facts(&view, &run))
             (mentions)
+            (parts(&[("steps", "Timeline", !run.steps.is_empty() || !run.attempts.is_empty()), ("run-log", "Log", !log.is_empty()), ("data", "Data", true)]))
             (streams.section(&view))
-            (Timeline { view: &view, values: &values, data: &data, run: &run }.show())
+            (Timeline { view: &view, values: &values, data: &data, run: &run, log: &log }.show())
+            (log.section(&view))
             (attached::sections(&view, &run))
             (end)
         }

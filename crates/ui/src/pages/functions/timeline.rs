@@ -2,6 +2,7 @@
 
 use crate::kit::component::chart::percent;
 use crate::kit::component::count::{since, until};
+use crate::kit::component::run_log::RunLog;
 use crate::kit::component::{icon, style};
 use crate::kit::values::Values;
 use crate::kit::view::View;
@@ -26,6 +27,7 @@ pub(super) struct Timeline<'t> {
     pub(super) values: &'t Values,
     pub(super) data: &'t Data<'t>,
     pub(super) run: &'t FunctionRun,
+    pub(super) log: &'t RunLog,
 }
 
 impl Timeline<'_> {
@@ -154,7 +156,7 @@ impl Timeline<'_> {
                     }
                     svg.track role="img" aria-label=(style(condition).word) { g { (self.track(axis, step, condition)) } }
                 }
-                div.step-in.flow { (step::detail(self.view, self.data, self.run, step)) }
+                div.step-in.flow { (step::detail(self.view, self.data, self.run, step)) (self.log.of_step(self.view, &step.name, &step.id)) }
             }
         }
     }

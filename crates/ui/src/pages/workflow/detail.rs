@@ -43,6 +43,16 @@ pub(super) fn show(timeline: &Timeline<'_>, step: &Step<'_>, tries: &[ActivityAt
     }
 }
 
+/// The lines that the code of a step or an activity has logged.
+pub(super) fn log(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
+    let id = match (&step.recorded, step.kind) {
+        (Some(recorded), _) => recorded.call.to_string(),
+        (None, Kind::Activity | Kind::LocalActivity) => step.id.to_owned(),
+        _ => return html! {},
+    };
+    timeline.log.of_step(timeline.view, &step.name, &id)
+}
+
 fn sentence(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
     let view = timeline.view;
     let by = |word: &str| {

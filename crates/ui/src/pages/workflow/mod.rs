@@ -22,13 +22,13 @@ mod version;
 use crate::kit::account::READ;
 use crate::kit::api::Failure;
 use crate::kit::component::payload::Room;
-use crate::kit::component::{condition, none, style, why};
+use crate::kit::component::run_log::RunLog;
+use crate::kit::component::{condition, none, parts, style, why};
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{number, time};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use futures_util::future::join5;
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, ExplainExecutionRequest, Explanation};
@@ -79,6 +79,7 @@ pub(crate) struct Workflow {
     close: Option<Timestamp>,
     has_workers: bool,
     streams: Streams,
+    log: RunLog,
 }
 
 impl Workflow {
@@ -101,14 +102,14 @@ impl Workflow {
                 false => load::range(view, &execution, 1, 1, length).await,
             }
         };
-        let (events, first, explanation, workers, streams) = join5(
+        let (events, first, explanation, workers, streams, log) = tokio::join!(
             load::events(view, &execution, length, &info),
             first,
             view.explain(about),
             load::workers(view, &info.task_queue),
             Streams::of(view, target.owner()),
-        )
-        .await;
+            RunLog::read(view, target.owner()),
+        );
         Ok(Self {
             start: time(info.start_time.as_ref()).unwrap_or_default(),
             close: time(info.close_time.as_ref()),
@@ -120,6 +121,7 @@ impl Workflow {
             explanation,
             has_workers: workers.is_ok_and(|workers| workers > 0),
             streams,
+            log,
         })
     }
 
@@ -174,8 +176,10 @@ async fn show(view: View, target: Target, options: Values) -> Result<Response, F
             (why(&view, explanation, &buttons, Runbook::for_explanation(explanation)))
         }
         (header::facts(&view, &workflow))
+        (parts(&[("steps", "Timeline", true), ("run-log", "Log", !workflow.log.is_empty()), ("data", "Data", true), ("history", "History", true)]))
         (workflow.streams.section(&view))
         (steps)
+        (workflow.log.section(&view))
         (data::section(&view, &workflow))
         div.cols.main {
             (history.show(&view, &workflow.target, &options, length, workflow.info.history_size_bytes))
@@ -263,6 +267,7 @@ async fn timeline_section(
         rows: &rows,
         code: &found.code,
         attempts: &attempts,
+        log: &workflow.log,
         // A run that a reset made has steps from before its own start.
         start: workflow
             .first

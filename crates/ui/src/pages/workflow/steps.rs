@@ -83,6 +83,8 @@ pub(crate) struct Step<'a> {
 /// What the markers of a step say.
 #[derive(Debug, Clone)]
 pub(crate) struct Recorded<'a> {
+    /// Its number among the calls of its run.
+    pub(crate) call: u32,
     pub(crate) attempts: Vec<Attempt<'a>>,
     /// `None` is no limit.
     pub(crate) attempts_max: Option<i32>,

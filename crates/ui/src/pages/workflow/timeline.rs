@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::kit::component::chart::percent;
 use crate::kit::component::payload::{Room, first_value, text};
+use crate::kit::component::run_log::RunLog;
 use crate::kit::component::{count, execution_failure, icon, style};
 use crate::kit::values::Values;
 use crate::kit::view::View;
@@ -35,6 +36,7 @@ pub(crate) struct Timeline<'a> {
     pub(crate) rows: &'a [Row<'a>],
     pub(crate) code: &'a CodeRuns<'a>,
     pub(crate) attempts: &'a Attempts,
+    pub(crate) log: &'a RunLog,
     /// When the workflow started and closed.
     pub(crate) start: Timestamp,
     pub(crate) close: Option<Timestamp>,
@@ -311,7 +313,7 @@ impl Timeline<'_> {
                         }
                     }
                 }
-                div.step-in { (super::detail::show(self, step, tries.map_or(&[], Vec::as_slice))) }
+                div.step-in { (super::detail::show(self, step, tries.map_or(&[], Vec::as_slice))) (super::detail::log(self, step)) }
             }
         }
     }

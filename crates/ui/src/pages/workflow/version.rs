@@ -2,6 +2,7 @@
 //! differs.
 
 use crate::kit::api::Failure;
+use crate::kit::component::run_log::RunLog;
 use crate::kit::view::View;
 use axum::response::IntoResponse;
 use maud::{Markup, html};
@@ -35,7 +36,7 @@ pub(super) async fn get(view: View, target: Target) -> Result<impl IntoResponse,
         true => Streams::of(&view, target.owner()).await.version(),
         false => String::new(),
     };
-    Ok(version(&description) + &streams)
+    Ok(version(&description) + &streams + &RunLog::end_now(&view, target.owner()).await)
 }
 
 fn is_open(description: &DescribeWorkflowExecutionResponse) -> bool {
@@ -51,6 +52,6 @@ pub(super) fn marker(view: &View, workflow: &Workflow) -> Markup {
         _ => String::new(),
     };
     html! {
-        span id="version" data-live hidden data-version={ (version(&workflow.description)) (streams) } data-version-at=(address) {}
+        span id="version" data-live hidden data-version={ (version(&workflow.description)) (streams) (workflow.log.end) } data-version-at=(address) {}
     }
 }

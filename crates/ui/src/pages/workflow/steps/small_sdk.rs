@@ -65,7 +65,12 @@ pub(super) fn steps<'a>(
             condition,
             // As for an activity, this is the next attempt while it waits for one.
             attempt: last.number + i32::from(step.state == State::Retrying),
-            recorded: Some(Recorded { attempts, attempts_max: step.attempts_max, retry_at }),
+            recorded: Some(Recorded {
+                call: step.call,
+                attempts,
+                attempts_max: step.attempts_max,
+                retry_at,
+            }),
             ..Step::new(Kind::SdkStep, "", at(step.started))
         }
     };
