@@ -340,6 +340,8 @@ fn job_outcome(operation: &str) -> &'static str {
         "queues" => "Queues",
         "groups" => "Groups",
         "logs" => "Logs",
+        "beginStep" => "BegunStep",
+        "steps" => "Steps",
         "children" => "Children",
         "schedulers" => "Schedulers",
         "metrics" => "Metrics",
