@@ -15,7 +15,7 @@ const TIMES = ['.google.protobuf.Duration', '.google.protobuf.Timestamp'];
 const PAYLOADS = '.temporal.api.common.v1.Payloads';
 const readText = (path) => readFileSync(new URL(path, import.meta.url), 'utf8');
 const SOURCE = readText('../src/wire/messages.ts') + readText('../src/wire/rpcs.ts');
-const OWN_MESSAGES = ['stream', 'held_task']
+const OWN_MESSAGES = ['stream', 'log', 'held_task']
   .map((name) => readText(`../../../crates/proto/proto/steadfast/api/v1/${name}.proto`))
   .join('');
 

@@ -1,5 +1,6 @@
 // The `ctx` of a run. Its methods are bound, so code may destructure it.
 
+import { format } from 'node:util';
 import { type Named, checkName, nameOf } from '../options.js';
 import { toFailure } from '../wire/failures.js';
 import type { Payload } from '../wire/messages.js';
@@ -140,9 +141,12 @@ function createLogger(run: Run): Logger {
   const method =
     (level: keyof Logger) =>
     (...values: unknown[]): void => {
-      const isReplay = run.notes.isReplaying && currentScope()?.kind !== 'step';
+      const scope = currentScope();
+      if (run.notes.isReplaying && scope?.kind !== 'step') return;
       try {
-        if (!isReplay) run.observer.logger?.[level](...values);
+        const { onLog, logger } = run.observer;
+        onLog?.({ time: Date.now(), level, message: format(...values), ...scope?.place });
+        logger?.[level](...values);
       } catch (error) {
         // A replay would not throw here.
         run.report(`the logger has thrown: ${toFailure(error).message}`, error);

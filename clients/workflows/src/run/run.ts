@@ -19,7 +19,7 @@ import { Commands } from './commands.js';
 import { Notes } from './notes.js';
 import { stopAtAbort, stopOf } from './own-stops.js';
 import type { Method, Rules } from './rules.js';
-import { type RunFacts, type ScopedRun, currentScope } from './scope.js';
+import { type LogLine, type RunFacts, type ScopedRun, currentScope } from './scope.js';
 import type { Stop } from './stop.js';
 import { Timers } from './timers.js';
 import { Warnings } from './warnings.js';
@@ -39,6 +39,8 @@ const TURNS_AT_ONCE = 500;
 export interface Observer {
   /** Where `ctx.log` writes. */
   readonly logger?: Logger;
+  /** Gets the same lines, if the worker stores them on the server. */
+  readonly onLog?: ((line: LogLine) => void) | undefined;
   onWarning(error: Error): void;
   /** The code has gone on after a foreign `await`. The worker may have no task of the run. */
   onLateFault(fault: Error): void;

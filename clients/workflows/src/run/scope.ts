@@ -29,6 +29,19 @@ export interface ActivityInfo {
   readonly signal: AbortSignal;
 }
 
+/** The attempt of a step, as a line of the log names it. */
+export interface StepPlace {
+  readonly step: string;
+  readonly stepId: string;
+  readonly attempt: number;
+}
+
+export interface LogLine extends Partial<StepPlace> {
+  readonly time: number;
+  readonly level: string;
+  readonly message: string;
+}
+
 /** One function of a `ctx.race`. */
 export interface Branch {
   readonly outer?: Branch | undefined;
@@ -37,6 +50,8 @@ export interface Branch {
 export interface Scope {
   readonly run: ScopedRun;
   readonly kind: 'workflow' | 'step';
+  /** Set in a step. */
+  readonly place?: StepPlace;
   /** The `ctx.shield` that the code is in. It is open until its function has ended. */
   readonly shield?: { isOpen: boolean };
   /** The innermost function of a `ctx.race` that the code is in. */

@@ -42,6 +42,14 @@ const streamWrite = {
   stream: [2, message({ workflowId: [1, string], runId: [6, string], name: [7, string] })],
   contentType: [3, string],
 } as const;
+const logLine = message({
+  time: [1, milliseconds],
+  level: [2, string],
+  message: [3, string],
+  step: [4, string],
+  stepId: [5, string],
+  attempt: [6, int],
+});
 const sender = { identity: [3, string], namespace: [4, string] } as const;
 
 const start = {
@@ -222,6 +230,15 @@ export const rpcs = {
       ...streamWrite,
       messages: [4, repeated(message({ data: [1, bytes] }))],
       producer: [5, message({ id: [1, string], sequence: [3, int], attemptOrder: [5, bytes] })],
+    }),
+    empty,
+    STEADFAST_SERVICE,
+  ),
+  AppendLog: rpc(
+    message({
+      namespace: [1, string],
+      owner: [2, message({ workflowId: [1, string], runId: [6, string] })],
+      lines: [3, repeated(logLine)],
     }),
     empty,
     STEADFAST_SERVICE,

@@ -8,6 +8,7 @@ import type { Attempts } from './attempts.js';
 import type { HeldQueries } from './held-queries.js';
 import type { HistoryBudget } from './history-budget.js';
 import type { LateFaults } from './late-faults.js';
+import type { LogSender } from './logs.js';
 import type { Permits } from './permits.js';
 import type { LruCache } from './lru-cache.js';
 import type { ServerFacts } from './server-facts.js';
@@ -34,6 +35,8 @@ export interface Host {
   readonly stickyQueue: TaskQueue;
   readonly maxCrashes: number;
   readonly logger: Logger;
+  /** Set with the option `storeLogs`. */
+  readonly logs: LogSender | undefined;
   readonly attempts: Attempts;
   readonly permits: Permits;
   readonly isolation: IsolationLock;

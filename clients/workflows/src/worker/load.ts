@@ -45,6 +45,7 @@ export function newMachine(host: Host, execution: Execution): Machine {
   const facts = { workflowId, runId, taskQueue: host.taskQueue, bytesMax: host.server.bytesMax };
   return new Machine(facts, host.workflows, {
     logger: host.logger,
+    onLog: host.logs && ((line) => host.logs?.add(facts, line)),
     onWarning: (warning) => host.connection.report(warning),
     onLateFault: (fault) => host.lateFaults.add(execution, fault),
   });

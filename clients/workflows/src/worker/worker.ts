@@ -25,6 +25,7 @@ import type { Driver } from './driver.js';
 import { identityWithQueue, newStickyQueue } from './hand-back.js';
 import type { Host, LoadedRun, LostTask } from './host.js';
 import { LateFaults } from './late-faults.js';
+import { LogSender } from './logs.js';
 import { Permits } from './permits.js';
 import { Polls } from './polls.js';
 import { LruCache } from './lru-cache.js';
@@ -52,6 +53,7 @@ const WORKER_OPTIONS = [
   'edition',
   'maxParallelSteps',
   'logger',
+  'storeLogs',
   ...CLIENT_OPTIONS,
 ];
 
@@ -72,6 +74,8 @@ export interface WorkerOptions extends ClientOptions {
   maxParallelSteps?: number | undefined;
   /** Where `ctx.log` writes. The default is the console. */
   logger?: Logger | undefined;
+  /** Whether the server also keeps those lines with their run. It is off, as logs hold secrets. */
+  storeLogs?: boolean | undefined;
 }
 
 export interface Worker extends Starter {
@@ -110,6 +114,7 @@ class WorkerHost implements Host {
   readonly stickyQueue: TaskQueue;
   readonly maxCrashes: number;
   readonly logger: Logger;
+  readonly logs: LogSender | undefined;
   readonly attempts: Attempts;
   readonly permits: Permits;
   readonly lateFaults: LateFaults;
@@ -155,6 +160,9 @@ class WorkerHost implements Host {
     this.stickyQueue = newStickyQueue(this.taskQueue);
     this.connection = new Connection(options);
     this.connection.identity = identityWithQueue(this.connection.identity, this.stickyQueue);
+    this.logs = storesLogs(options)
+      ? new LogSender(this.connection, (work) => this.track(work))
+      : undefined;
     this.server = new ServerFacts(this.connection);
     this.attempts = new Attempts(this.connection);
     this.lateFaults = new LateFaults(this.connection, (runId) => this.#interrupt(runId));
@@ -316,6 +324,12 @@ function checkedLogger(logger: Logger): Logger {
   const levels = ['debug', 'info', 'warn', 'error'] as const;
   if (levels.every((level) => typeof logger[level] === 'function')) return logger;
   throw new TypeError(`logger must have the methods ${levels.join(', ')}`);
+}
+
+/** The text "false" of an environment variable must not turn it on. */
+function storesLogs({ storeLogs = false }: WorkerOptions): boolean {
+  if (typeof storeLogs !== 'boolean') throw new TypeError('storeLogs must be true or false');
+  return storeLogs;
 }
 
 /** The activities may be a module, which also exports other things. */

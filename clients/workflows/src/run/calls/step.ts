@@ -32,8 +32,12 @@ export class Step extends Call {
   ) {
     super(run, `step "${name}"`);
     const resource = new AsyncResource('Step');
-    this.body = (info) =>
-      resource.runInAsyncScope(() => inScope({ run, kind: 'step' }, () => code(info)));
+    this.body = (info) => {
+      const place = { step: name, stepId: String(this.number), attempt: info.attempt };
+      return resource.runInAsyncScope(() =>
+        inScope({ run, kind: 'step', place }, () => code(info)),
+      );
+    };
   }
 
   /** What its `idempotencyKey` is made of. */
