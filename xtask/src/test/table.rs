@@ -148,7 +148,7 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run pytest tests/guides -n 3")
         .paths(&[BULLMQ,
             "tests/guides tests/start/projects.py docs/guides/{cancellation,child-workflows,deploying-code,failed-jobs,flow-control,job-steps,jobs}.md",
-            "docs/guides/{long-waits,retries-and-timeouts,sagas,search-attributes,signals-and-queries,starting-workflows,webhooks}.md"]),
+            "docs/guides/{long-waits,retries-and-timeouts,run-logs,sagas,search-attributes,signals-and-queries,starting-workflows,webhooks}.md"]),
     suite("replay-changes", Nightly, Test, &[LINUX, TEMPORAL],
         "tests/run pytest tests/replay -n 3 --dist worksteal -k 'test_changes and not (blames and python)'")
         .paths(&["tests/replay crates/{replay,sdk-failures} crates/steadfast/src/{cli,config}/replay.rs"]),
