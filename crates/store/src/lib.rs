@@ -65,6 +65,7 @@ pub use model::{
 };
 pub use platform::Volatile;
 pub use platform::files::sync_file;
+pub use postgres::outbox as postgres_outbox;
 pub use postgres::site::{NotJoined, SiteGate, SiteReader, Sites, TakeOver, lost, survey};
 pub use postgres::{
     Durability, Ended, Joining, Migration, PostgresAddress, PostgresError, PostgresExamination,

@@ -8,8 +8,6 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-pub use crate::postgres::outbox::{PostgresOutbox, is_schema_name, migration};
-
 pub type OutboxFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, OutboxError>> + Send + 'a>>;
 
 pub trait Outbox: Send + Sync {

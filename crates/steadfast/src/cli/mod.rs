@@ -181,7 +181,7 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode)> {
         Tool::Site(command) => Ok((String::new(), wait_for(site::site(command, style))??)),
         Tool::Moving(command) => Ok(wait_for(moving::moving(command))??),
         Tool::Outbox(crate::config::outbox::OutboxCommand::Sql { schema }) => {
-            Ok((store::outbox::migration(schema), ExitCode::SUCCESS))
+            Ok((store::postgres_outbox::migration(schema), ExitCode::SUCCESS))
         }
         Tool::Runbook { name } => Ok((runbook::text(name.as_deref())?, ExitCode::SUCCESS)),
         Tool::Alerts(AlertsCommand::Test(dev)) => wait_for(alerts::test(dev))?,

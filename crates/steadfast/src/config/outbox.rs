@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base::secret::Secret;
 use clap::{Args, Subcommand};
-use store::outbox::PostgresOutbox;
+use store::postgres_outbox::PostgresOutbox;
 
 use super::error::FlagError;
 use super::store_flag::postgres_address;
@@ -44,7 +44,7 @@ pub(crate) enum OutboxCommand {
 
 /// The same names as in a URL.
 fn parse_schema(name: &str) -> Result<String, &'static str> {
-    match store::outbox::is_schema_name(name) {
+    match store::postgres_outbox::is_schema_name(name) {
         true => Ok(name.to_owned()),
         false => Err("must be 1 to 63 lowercase letters, digits and underscores"),
     }

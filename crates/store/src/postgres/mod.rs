@@ -20,7 +20,7 @@ mod list;
 mod node;
 mod open;
 mod opening;
-pub(crate) mod outbox;
+pub mod outbox;
 mod own_notes;
 mod ownership;
 mod packs;

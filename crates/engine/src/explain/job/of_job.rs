@@ -87,9 +87,8 @@ fn ended(job: &Job, queue: &JobQueue, chain: Option<&Chain>) -> Option<Finding> 
                     format!("Its handler skips the {}.", counted(count, "finished step"))
                 }
             };
-            let todo = say("Fix the cause.")
-                .strong()
-                .text(&format!(" Then retry the failed job. {again}"));
+            let todo =
+                say("Fix the cause.").strong().text(format!(" Then retry the failed job. {again}"));
             let sentence = say(&format!("It failed after {attempts}: ")).code(job.error()).strong();
             let timeout = queue.described.settings.as_ref().and_then(|it| it.timeout_ms).map(|_| {
                 say("A handler goes on after the queue's timeout, so it may have done its work.")
