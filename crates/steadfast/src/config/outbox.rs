@@ -20,6 +20,7 @@ pub(crate) struct OutboxFlags {
 
     /// The namespace that gets the work of --outbox. Default: default.
     #[arg(long, env = "STEADFAST_OUTBOX_NAMESPACE", value_name = "NAME")]
+    #[arg(value_parser = super::calling::parse_text)]
     outbox_namespace: Option<String>,
 }
 
