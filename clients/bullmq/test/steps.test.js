@@ -149,7 +149,7 @@ test('a job with the id of a removed one has no steps, and other keys', async (t
   const { add, work, ended } = LIBRARIES.bullmq(t);
   work((job) => step(job, 'charge', ({ idempotencyKey }) => idempotencyKey));
   const keys = [];
-  for (const _ of [1, 2]) {
+  while (keys.length < 2) {
     const job = await add({}, { jobId: 'order', timestamp: 1 });
     keys.push((await ended(job)).result);
     await job.remove();

@@ -113,5 +113,6 @@ async def step(job: Job, name: str, function: StepFunction) -> Any:
         open_attempt = getattr(getattr(job, "backend", None), "open_attempt", None)
         if open_attempt is None or not getattr(job, "token", None):
             raise TypeError("The first argument of `step` must be the job that a worker on Steadfast has given to its processor.")
-        job._steadfast_attempt = open_attempt(job)
-    return await job._steadfast_attempt.step(name, function)
+        vars(job)["_steadfast_attempt"] = open_attempt(job)
+    attempt: Attempt = vars(job)["_steadfast_attempt"]
+    return await attempt.step(name, function)

@@ -65,7 +65,7 @@ class WorkerBackend(Getters):
         self._lock_ms = whole(options.get("lockDuration")) or LOCK_MS
         self._hand_over = HandOver(caller, self.queue, self._lock_ms)
         # Those that have steps, by the id of the job and the token.
-        self._attempts: dict[tuple[str, str], Attempt] = {}
+        self._attempts: dict[tuple[str, str | None], Attempt] = {}
 
     def serve(self, worker: Worker) -> None:
         self._hand_over.guard(worker)
