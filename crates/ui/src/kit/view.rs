@@ -140,7 +140,12 @@ impl View {
         if !self.may(READ) {
             return None;
         }
-        self.in_time(self.problems()).await?.ok()
+        if let Some(fresh) = self.in_time(self.problems()).await {
+            return fresh.ok();
+        }
+        // An older answer needs no search. Without one, the badges of the navigation would come and go between pages.
+        let request = ListProblemsRequest { namespace: self.namespace.clone(), accept_old: true };
+        self.in_time(self.problems.get_or_try_init(|| self.call(request))).await?.ok()
     }
 
     /// Waits for a part that the page can do without. `None` if the page would be late.
