@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use text::cut;
 
 /// Browsers may break a word after this many characters.
-const WORD_MAX: usize = 16;
+const WORD_MAX: usize = 24;
 /// An id breaks only between longer pieces, or its column would become as narrow as a letter.
 const ID_PIECE: usize = 24;
 /// Names up to this length stay in one line.
@@ -60,8 +60,8 @@ mod tests {
 
     #[test]
     fn only_long_words_are_broken() {
-        let text = shown("new <texts> abcdefghijklmnopqrstuvw x", 100).into_string();
-        assert_eq!(text, "<bdi>new &lt;texts&gt; abcdefghijklmnop<wbr>qrstuvw x</bdi>");
+        let text = shown("new <texts> abcdefghijklmnopqrstuvwxyz x", 100).into_string();
+        assert_eq!(text, "<bdi>new &lt;texts&gt; abcdefghijklmnopqrstuvwx<wbr>yz x</bdi>");
         assert_eq!(shown("äöü", 2).into_string(), "<bdi>äö…</bdi>");
         assert_eq!(shown(" ", 2).into_string(), "“ ”");
     }

@@ -129,11 +129,11 @@ fn purpose(view: &View, step: &FunctionStep) -> Markup {
     }
 }
 
-/// Attempts in a row with the same error are one line.
+/// Attempts in a row whose errors differ only in ids and addresses are one line.
 fn attempts(view: &View, data: &Data<'_>, step: &FunctionStep, next: Option<Timestamp>) -> Markup {
+    let form = |attempt: &FunctionAttempt| text::fingerprint(&attempt.error_json);
     let lines = Vec::from_iter(
-        step.attempts
-            .chunk_by(|one, next| one.error_json == next.error_json && one.attempt < next.attempt),
+        step.attempts.chunk_by(|one, next| form(one) == form(next) && one.attempt < next.attempt),
     );
     let began = |attempt: &FunctionAttempt| time(attempt.begin_time.as_ref());
     html! {

@@ -145,23 +145,19 @@ async fn form(view: &View, target: &Target, kind: Kind, mut typed: Typed) -> Res
         ),
     };
     let form = html! {
-        form.cols.main method="post" {
-            div.flow {
-                @if !typed.has("input") && !source.is_empty() {
-                    p.soft { "The arguments are those of the last " code { (text::cut(name, NAME_MAX)) } "." }
-                }
-                (typed.arguments(&source))
+        form.flow.narrow method="post" {
+            (typed.suggested("name", format!("Name of the {word}"), &list, received))
+            // The script asks the workflow's code for the names that it handles.
+            datalist id=(list) data-load=(target.page(view, ["query"])) {
+                @for name in &names { option value=(name) {} }
             }
-            div.box.flow {
-                (typed.suggested("name", format!("Name of the {word}"), &list, received))
-                // The script asks the workflow's code for the names that it handles.
-                datalist id=(list) data-load=(target.page(view, ["query"])) {
-                    @for name in &names { option value=(name) {} }
-                }
-                (buttons("", &format!("Send {word}"), &target.address(view)))
-                (once(&typed))
-                (typed.hidden(&[SOURCE]))
+            @if !typed.has("input") && !source.is_empty() {
+                p.soft { "The arguments are those of the last " code { (text::cut(name, NAME_MAX)) } "." }
             }
+            (typed.arguments(&source))
+            (buttons("", &format!("Send {word}"), &target.address(view)))
+            (once(&typed))
+            (typed.hidden(&[SOURCE]))
         }
     };
     let (title, effect) = (format!("Send {article} {word}"), html! { p.note { (effect) } });
