@@ -30,7 +30,11 @@ test('a worker closes while the server is away', async (t) => {
   const proxy = await startProxy(t);
   const source = `const queue = require('bull')('${randomUUID()}');
     queue.process(2, async () => {});
-    queue.on('global:completed', () => console.log('idle')).once('error', () => queue.close()).add({});`;
+    queue.once('error', () => queue.close());
+    const heard = (name) => new Promise((resolve) => queue.once(name, resolve));
+    // A close waits for a call that may have taken a job. Once the queue is drained, and a later call is answered, there is none.
+    const drained = heard('completed').then(() => queue.drained || heard('drained'));
+    Promise.all([drained, heard('global:completed'), queue.add({})]).then(() => queue.count()).then(() => console.log('idle'));`;
   const program = startProgram(t, source, { env: { STEADFAST_JOBS_URL: proxy.url } });
   await eventually(program.said);
   proxy.cut();
