@@ -5,6 +5,7 @@ These tests are only for Steadfast: the reference has no such limits.
 
 import socket
 import struct
+import time
 from contextlib import suppress
 from threading import Thread
 
@@ -340,6 +341,8 @@ def test_a_worker_that_stops_cancels_its_polls(server):
         for n in range(15_000)
     ]
     client("GetSystemInfo")
+    # The rule is about age: a call that was open for a second may be cancelled freely.
+    time.sleep(1.1)
     states = []
     client.channel.subscribe(states.append)
     eventually(lambda: states or None)
