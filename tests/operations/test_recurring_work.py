@@ -201,6 +201,19 @@ def test_only_a_failure_after_the_deletion_of_its_schedule_is_a_new_error(server
     assert ["disk full" in it["summary"] for it in hook.alerts("Failed")] == [True]
 
 
+def test_a_failure_after_the_last_of_many_deletions_of_its_schedule_is_a_new_error(server, hook):
+    # More than the 1,000 rows that the search reads at a time.
+    for number in range(1010):
+        create_schedule(server.client, "nightly", f"earlier-{number}")
+        server.client("DeleteSchedule", schedule_id="nightly")
+    w = Scene(server.client)
+    create_schedule(server.client, "nightly", w.queue, initial_patch={"trigger_immediately": {}})
+    eventually(lambda: server.client("DescribeSchedule", schedule_id="nightly").info.running_workflows)
+    server.client("DeleteSchedule", schedule_id="nightly")
+    w.step(fail("disk full"))
+    assert "disk full" in hook.wait_for("Failed")["summary"]
+
+
 def test_a_flood_is_counted_whole_and_grouped(server, hook):
     count = 53
     for number in range(count):
