@@ -127,8 +127,10 @@ def test_the_search_goes_on_while_the_bucket_is_away(tmp_path):
         scene = Scene(server.client)
         scene.begin(commands.fail("no mailbox ada@example.com"))
         server.await_cold(1)
-        assert scene.id in server.run("find", "ada@example.com")
+        found = server.run("find", "ada@example.com")
+        assert scene.id in found and "may be missing" not in found
         server.stop()
     server.buckets[0].rename(tmp_path / "unmounted")
     with ColdServer(tmp_path) as server:
         assert scene.id in server.run("find", "no mailbox")
+        assert "Results may be missing: the history of 1 workflow could not be read." in server.run("find", "ada@example.com")

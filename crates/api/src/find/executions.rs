@@ -170,7 +170,7 @@ async fn step_in_content(
         };
         let its_type = workflow_type(search, kind, row).filter(is_new);
         let run = match has_masked_error(kind, row) {
-            true => with_raised_error(search, key, row).await,
+            true => with_raised_error(search, key, row, results).await,
             false => None,
         };
         let run = run.or_else(|| matching(search, kind, key, row));
@@ -181,13 +181,18 @@ async fn step_in_content(
 }
 
 /// Reads the original errors from a workflow's run, and returns the workflow as a result if one of
-/// them contains the search text.
+/// them contains the search text. An unreadable run is only counted in `results`, so that a cold
+/// store that is down does not fail the search in all other runs.
 async fn with_raised_error(
     search: &Search<'_>,
     key: &ExecutionKey,
     row: &Row,
+    results: &mut Results,
 ) -> Option<FoundWork> {
-    let errors = raised_errors::of(search, key, row).await;
+    let Ok(errors) = raised_errors::of(search, key, row).await else {
+        results.unreadable += 1;
+        return None;
+    };
     let matched = errors.iter().find_map(|error| search.in_error(error));
     matched.zip(shown(search, key, row)).map(|(matched, run)| matched.add_to(run))
 }

@@ -81,6 +81,8 @@ struct Results {
     found: Vec<FoundWork>,
     examined: usize,
     reached: Option<Timestamp>,
+    /// The number of workflows whose original errors could not be read.
+    unreadable: i64,
 }
 
 impl Results {
@@ -131,6 +133,7 @@ pub(crate) async fn handle(
         found,
         progress: Some(progress),
         next_page_token: next.unwrap_or_default(),
+        unreadable_count: results.unreadable,
     })
 }
 
@@ -260,6 +263,7 @@ impl<'s> Search<'s> {
         let mut all = Results::default();
         for results in of_index.into_iter().chain([jobs, schedulers, events]) {
             all.add(results.found, results.examined, results.reached);
+            all.unreadable += results.unreadable;
         }
         Ok(all)
     }

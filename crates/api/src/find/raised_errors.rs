@@ -12,6 +12,7 @@ use proto::temporal::api::workflowservice::v1::{
     GetWorkflowExecutionHistoryReverseRequest,
 };
 use store::{ExecutionKey, Row};
+use tonic::Code;
 
 use super::Search;
 use crate::{WireError, own_call};
@@ -21,15 +22,23 @@ use crate::{WireError, own_call};
 const LAST_EVENTS: i32 = 10;
 
 /// Returns the messages of the failures that closed the run or keep it stuck, including the
-/// messages of their causes. A run that cannot be read has none: it may be deleted, or its cold
-/// store may be down, and that must not fail the search in all other runs.
-pub(super) async fn of(search: &Search<'_>, key: &ExecutionKey, row: &Row) -> Vec<String> {
+/// messages of their causes.
+pub(super) async fn of(
+    search: &Search<'_>,
+    key: &ExecutionKey,
+    row: &Row,
+) -> Result<Vec<String>, WireError> {
     let run = WorkflowExecution { workflow_id: key.id.to_string(), run_id: key.run_id.to_string() };
     let failures = match row.close_time {
         Some(_) => of_closed(search, run).await,
         None => of_open(search, run).await,
     };
-    failures.iter().flatten().flat_map(texts).collect()
+    match failures {
+        Ok(failures) => Ok(failures.iter().flat_map(texts).collect()),
+        // The run was deleted after its index row was read, so it has no errors to match.
+        Err(error) if error.code == Code::NotFound => Ok(Vec::new()),
+        Err(error) => Err(error),
+    }
 }
 
 /// Returns the searchable texts of a failure: its summary, then each message in its chain of

@@ -9,7 +9,7 @@ use super::error::Result;
 use super::json::{Json, given, object};
 use super::listing::{Item, Listing};
 use super::table::Column::{self, Cut, Whole};
-use super::words::{number, of_wire, rfc_3339, word};
+use super::words::{counted, number, of_wire, rfc_3339, word};
 use crate::config::work::{Find, FoundKind};
 
 const NO_CONTENT: &str =
@@ -28,11 +28,12 @@ pub(super) async fn find(context: &Context<'_>, asked: &Find) -> Result<()> {
     // People get the results by kind, so these wait for the end of the search. A program gets each page as it arrives.
     let is_grouped = !context.is_json && listing.limit().is_some();
     let mut held = Vec::new();
-    let mut examined = 0;
+    let (mut examined, mut unreadable) = (0, 0);
     loop {
         let page = context.call(request.clone()).await?;
         let progress = page.progress.unwrap_or_default();
         examined += progress.examined;
+        unreadable += page.unreadable_count;
         held.extend(page.found);
         let is_last = page.next_page_token.is_empty() || held.len() >= listing.wanted();
         if is_grouped {
@@ -53,10 +54,18 @@ pub(super) async fn find(context: &Context<'_>, asked: &Find) -> Result<()> {
                     number(examined)
                 ));
             }
+            remark_on_unreadable(unreadable);
             return Ok(());
         }
         listing.searching(SearchProgress { examined, ..progress }, held.len());
         request.next_page_token = page.next_page_token;
+    }
+}
+
+fn remark_on_unreadable(count: i64) {
+    if count > 0 {
+        let workflows = counted(count, "workflow");
+        remark(&format!("Results may be missing: the history of {workflows} could not be read.\n"));
     }
 }
 

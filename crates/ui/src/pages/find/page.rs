@@ -7,6 +7,7 @@ use crate::kit::listing::filter::looks_like_filter;
 use crate::kit::listing::{from_hex, to_hex};
 use crate::kit::values::Values;
 use crate::kit::view::View;
+use crate::kit::words::counted;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{FindWorkRequest, FindWorkResponse, SearchProgress};
@@ -74,7 +75,11 @@ pub(super) async fn show(view: View, values: Values) -> Result<Response, Failure
         return Ok(Redirect::to(&address(&view, only, text)).into_response());
     }
     let tables = results::tables(&view, &answer.found, text).await;
+    let unreadable = unreadable(&values, &answer);
     let content = html! {
+        @if unreadable > 0 {
+            p.note.is-warn { "Results may be missing: the history of " (counted(unreadable, "workflow")) " could not be read." }
+        }
         @if answer.found.is_empty() { (nothing(&values, &answer)) }
         (tables)
         (progress(&view, &values, &answer))
@@ -127,14 +132,21 @@ fn nothing(values: &Values, answer: &FindWorkResponse) -> Markup {
     }
 }
 
+/// The number of workflows that this page and the earlier ones could not read. The address carries the earlier count.
+fn unreadable(values: &Values, answer: &FindWorkResponse) -> i64 {
+    answer.unreadable_count.saturating_add(values.parsed("unreadable").unwrap_or(0))
+}
+
 /// `seen` in the address is how many items the earlier pages have looked at, and `more` says that they have found something.
 fn progress(view: &View, values: &Values, answer: &FindWorkResponse) -> Markup {
     let progress = answer.progress.unwrap_or_default();
     let examined = progress.examined.saturating_add(values.parsed("seen").unwrap_or(0));
+    let unreadable = unreadable(values, answer);
     let has_found = values.has("more") || !answer.found.is_empty();
     let next = Values::of([("q", values.get("q"))])
         .with("after", to_hex(&answer.next_page_token))
         .with("seen", examined.to_string())
+        .with("unreadable", if unreadable > 0 { unreadable.to_string() } else { String::new() })
         .with("more", if has_found { "1" } else { "" })
         .after(&view.link(["find"]));
     // Work may have come since the search began.
