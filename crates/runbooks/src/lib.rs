@@ -123,19 +123,17 @@ impl Runbook {
         }
     }
 
-    /// The runbook for a problem of a namespace. There, each reason means trouble, also one that can be harmless elsewhere.
-    pub fn for_problem(reason: Reason) -> Self {
-        Self::for_reason(reason).unwrap_or(Self::StuckWorkflow)
-    }
-
-    /// As [`Runbook::for_problem`]. Job queues and functions have their own runbooks, also for reasons that they share with workflows.
-    pub fn for_listed(problem: &Problem) -> Self {
-        match (problem.job_queue.as_str(), problem.function_id.as_str()) {
+    /// The runbook for a problem of a namespace. Job queues and functions have their own, also for reasons that they share with workflows.
+    /// The row that ends a full list has neither a subject nor a reason, and so has no runbook.
+    pub fn for_listed(problem: &Problem) -> Option<Self> {
+        Some(match (problem.job_queue.as_str(), problem.function_id.as_str(), problem.reason()) {
             _ if problem.recurring.is_some() => Self::RecurringWork,
-            ("", "") => Self::for_problem(problem.reason()),
-            ("", _) => Self::StuckFunctions,
+            ("", "", Reason::Unspecified) => return None,
+            // In this list, each reason means trouble, also one that can be harmless elsewhere.
+            ("", "", reason) => Self::for_reason(reason).unwrap_or(Self::StuckWorkflow),
+            ("", ..) => Self::StuckFunctions,
             _ => Self::StuckJobs,
-        }
+        })
     }
 
     /// The runbook for a problem of the cluster.
@@ -245,6 +243,15 @@ mod tests {
             assert!(Runbook::INDEX.contains(&format!("({}.md)", runbook.name())), "{runbook:?}");
             assert_eq!(Runbook::named(runbook.name()), Some(runbook));
         }
+    }
+
+    #[test]
+    fn only_the_row_that_ends_a_full_list_has_no_runbook() {
+        let of = |reason: Reason| {
+            Runbook::for_listed(&Problem { reason: reason.into(), ..Problem::default() })
+        };
+        assert_eq!(of(Reason::Unspecified), None);
+        assert_eq!(of(Reason::WaitsForChild), Some(Runbook::StuckWorkflow));
     }
 
     #[test]

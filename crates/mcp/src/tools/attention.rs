@@ -47,11 +47,12 @@ async fn needs_attention(call: &Call) -> Answer {
     let head = object! { "needs_attention": !all.is_empty() }.and(counts);
     let mut pager = Pager::new(call)?;
     pager.reserve(remedies.measure(call.cut).0);
-    let rows = all.into_iter().map(|(help, row)| row.and(object! { "runbook": help.name() }));
+    let rows =
+        all.into_iter().map(|(help, row)| row.and(object! { "runbook": help.map(Runbook::name) }));
     Ok(head.and(pager.all("problems", rows)).and(object! { "remedies": remedies }))
 }
 
-async fn of_server(call: &Call) -> Result<Vec<(Runbook, Json)>, Error> {
+async fn of_server(call: &Call) -> Result<Vec<(Option<Runbook>, Json)>, Error> {
     if !call.may_read_server() {
         return Ok(Vec::new());
     }
@@ -66,8 +67,8 @@ async fn of_server(call: &Call) -> Result<Vec<(Runbook, Json)>, Error> {
             "detail": data(problem.advice.clone()), "since": problem.since,
         }
     };
-    let cluster = cluster.iter().map(|it| (Runbook::for_cluster(it), row(it)));
-    Ok(cluster.chain(storage.iter().map(|it| (Runbook::for_storage(it), row(it)))).collect())
+    let cluster = cluster.iter().map(|it| (Some(Runbook::for_cluster(it)), row(it)));
+    Ok(cluster.chain(storage.iter().map(|it| (Some(Runbook::for_storage(it)), row(it)))).collect())
 }
 
 fn row(problem: &Problem) -> Json {
@@ -106,9 +107,9 @@ fn example(problem: &Problem) -> Option<Target> {
 }
 
 /// What the runbooks of the worst problems say to do, by their names.
-fn remedies(problems: &[(Runbook, Json)]) -> Json {
+fn remedies(problems: &[(Option<Runbook>, Json)]) -> Json {
     let (mut seen, mut remedies, mut bytes) = (Vec::new(), Vec::new(), 0);
-    for (help, _) in problems {
+    for help in problems.iter().filter_map(|(help, _)| help.as_ref()) {
         if seen.contains(help) {
             continue;
         }

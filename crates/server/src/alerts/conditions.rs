@@ -139,7 +139,7 @@ pub(super) fn of_problem(
             true => format!("/namespaces/{}/{page}", segment(namespace)),
             false => format!("/namespaces/{}", segment(namespace)),
         },
-        runbook: Some(Runbook::for_listed(problem).name().to_owned()),
+        runbook: Runbook::for_listed(problem).map(|it| it.name().to_owned()),
         source,
         is_inherited: false,
     }

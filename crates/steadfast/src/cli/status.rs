@@ -285,9 +285,7 @@ async fn functions(context: &Context<'_>, found: &ListProblemsResponse) -> Resul
 fn row(context: &Context<'_>, problem: &Problem) -> Row {
     let zone = if context.is_json { &TimeZone::UTC } else { &context.zone };
     let words = |text: &Option<Text>| text.as_ref().map(|it| plain(it, zone)).unwrap_or_default();
-    // The row that ends a full list has no reason, so no runbook fits it.
-    let has_runbook = problem.reason() != Reason::Unspecified;
-    let help = || has_runbook.then(|| runbook::command(Runbook::for_listed(problem)));
+    let help = || Runbook::for_listed(problem).map(runbook::command);
     Row {
         level: problem.level(),
         reason: problem.reason().as_str_name().to_owned(),

@@ -13,7 +13,7 @@ use runbooks::Runbook;
 
 /// An entry of a `ul.prob`.
 pub(crate) fn shown(view: &View, problem: &Problem) -> Markup {
-    let runbook = Runbook::for_listed(problem);
+    let runbook = Runbook::for_listed(problem).filter(|_| needs_attention(problem));
     let class = match problem.level() {
         Level::Error => "is-bad",
         Level::Warning => "is-warn",
@@ -26,7 +26,7 @@ pub(crate) fn shown(view: &View, problem: &Problem) -> Markup {
                 p { (text(view, problem.sentence.as_ref())) }
                 p {
                     (text(view, problem.detail.as_ref()))
-                    @if needs_attention(problem) { " " a href=(runbook.path()) title=(runbook.title()) { "Runbook" } }
+                    @if let Some(runbook) = runbook { " " a href=(runbook.path()) title=(runbook.title()) { "Runbook" } }
                 }
             }
             div.row { (buttons(view, problem)) }

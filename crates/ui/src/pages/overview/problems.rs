@@ -70,7 +70,8 @@ impl Row {
         let (brief, page) =
             (fault_and_remedy(it).zip(subject(it)), problem::explaining_page(view, it));
         let remedy = brief.as_ref().map_or("Open", |((_, remedy), _)| remedy);
-        let (sentence, runbook) = (text(view, it.sentence.as_ref()), Runbook::for_listed(it));
+        let sentence = text(view, it.sentence.as_ref());
+        let runbook = Runbook::for_listed(it).filter(|_| problem::needs_attention(it));
         // A button begins an action. Any other remedy is the person's work, and links to its explanation.
         let action = match (problem::action_on_all(view, it), &page) {
             (Some((address, words)), _) => html! { a.btn href=(address) { (words) } },
@@ -103,7 +104,7 @@ impl Row {
                 p.soft { (text(view, it.detail.as_ref())) }
                 p.row {
                     @if let Some(page) = page { a href=(page) { "Why?" } }
-                    @if problem::needs_attention(it) { a href=(runbook.path()) title=(runbook.title()) { "Runbook" } }
+                    @if let Some(runbook) = runbook { a href=(runbook.path()) title=(runbook.title()) { "Runbook" } }
                     (problem::mark_link(view, it))
                 }
             },
