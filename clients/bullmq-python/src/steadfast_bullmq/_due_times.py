@@ -13,10 +13,11 @@ from bullmq.types import RepeatOptions
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 MILLISECOND = timedelta(milliseconds=1)
+HOUR = 3_600_000
 
 
 def repeat_strategy(millis: int, opts: RepeatOptions) -> int | None:
-    """Replaces BullMQ's default strategy. A skipped or repeated local time runs once, unless the pattern's hour is `*`."""
+    """Replaces BullMQ's default strategy. A skipped or repeated local time runs once, unless the pattern has every hour."""
     pattern, zone_name = opts.get("pattern"), opts.get("tz")
     if not pattern or not zone_name or opts.get("immediately"):
         return default_repeat_strategy(millis, opts)
@@ -27,8 +28,16 @@ def repeat_strategy(millis: int, opts: RepeatOptions) -> int | None:
         return found
 
     after = max(millis, _to_millis(opts.get("startDate")) or 0)
-    is_hourly = pattern.split()[-4:-3] == ["*"] or pattern == "@hourly"
-    return (_follow if is_hourly else _once)(next_wall, ZoneInfo(zone_name), after)
+    return (_follow if _has_every_hour(pattern) else _once)(next_wall, ZoneInfo(zone_name), after)
+
+
+def _has_every_hour(pattern: str) -> bool:
+    """Lets the pattern's parser decide, because `*`, `*/1` and `0-23` mean the same."""
+    fields = pattern.split()
+    if len(fields) < 5:
+        return pattern == "@hourly"
+    hours: RepeatOptions = {"pattern": f"0 {fields[-4]} * * *"}
+    return all(default_repeat_strategy(at, hours) == at + HOUR for at in range(HOUR, 25 * HOUR, HOUR))
 
 
 def _offset(zone: ZoneInfo, instant: int) -> int:
