@@ -13,7 +13,7 @@ pub(crate) enum RetentionCommand {
     /// Set the retention period. A reduction applies to existing data after one day.
     Set {
         /// How long to keep closed runs, such as 30d.
-        #[arg(value_parser = parse_span)]
+        #[arg(value_name = "DURATION", value_parser = parse_span)]
         span: Duration,
         /// Delete older data immediately. This cannot be undone.
         #[arg(long)]
