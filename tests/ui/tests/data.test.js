@@ -20,8 +20,18 @@ async function openJob(data) {
 }
 
 async function copied(page) {
+  // The button shows its outcome for only a second, which a poll can miss, so the page itself records it.
+  await page.evaluate(() => {
+    window.copyOutcome = new Promise((resolve) => {
+      const observer = new MutationObserver((changes) => {
+        const icon = changes.find(({ target }) => target.matches('.copy use'))?.target;
+        if (icon) resolve(icon.getAttribute('href'));
+      });
+      observer.observe(document.body, { subtree: true, attributeFilter: ['href'] });
+    });
+  });
   await page.getByRole('button', { name: 'Copy data' }).click();
-  await page.locator('.copy use[href="#s-ok"]').waitFor({ state: 'attached' });
+  assert.equal(await page.evaluate(() => window.copyOutcome), '#s-ok');
   return page.evaluate(() => (window.hiddenClipboard ?? navigator.clipboard).readText());
 }
 
