@@ -36,19 +36,22 @@ describe('a project with the package', { concurrency: 2 }, () => {
 
   it('tests with node:test', () => assertPasses('./approval.test.mjs'));
 
-  it('tests with Jest', { skip: isBun }, async () => {
-    project.edit('payment.test.js', 'test(', `${LATE_CATCH}test(`);
-    const flags = ['--testTimeout=120000', '--cacheDirectory=cache'];
-    const output = await project.run([tool('jest/bin/jest.js'), ...flags, 'payment']);
-    assert.match(output, /Tests: +2 passed/);
-    assert.doesNotMatch(output, /did not exit|console\.error/);
-  });
+  // Jest and Vitest are test runners for Node.js.
+  if (!isBun) {
+    it('tests with Jest', async () => {
+      project.edit('payment.test.js', 'test(', `${LATE_CATCH}test(`);
+      const flags = ['--testTimeout=120000', '--cacheDirectory=cache'];
+      const output = await project.run([tool('jest/bin/jest.js'), ...flags, 'payment']);
+      assert.match(output, /Tests: +2 passed/);
+      assert.doesNotMatch(output, /did not exit|console\.error/);
+    });
 
-  it('tests with Vitest', { skip: isBun }, async () => {
-    symlinkSync(tool('vitest'), join(project.folder, 'node_modules/vitest'));
-    const args = [tool('vitest/vitest.mjs'), 'run', '--testTimeout=120000', 'approval.spec'];
-    assert.match(await project.run(args), /Tests +1 passed/);
-  });
+    it('tests with Vitest', async () => {
+      symlinkSync(tool('vitest'), join(project.folder, 'node_modules/vitest'));
+      const args = [tool('vitest/vitest.mjs'), 'run', '--testTimeout=120000', 'approval.spec'];
+      assert.match(await project.run(args), /Tests +1 passed/);
+    });
+  }
 
   it('replays its saved histories', async () => {
     const start = { workflowType: { name: 'approval' }, input: ['a laptop'] };
