@@ -55,7 +55,8 @@ def test_a_limit_holds_for_each_key_and_explains_itself(shop):
     for event in shop.send_all([{"name": "limited", "data": {"tenant": "fast", "ms": 50}}] * 10):
         shop.result(event)
     changes = [{"enter": 1, "leave": -1}[what] for what, tenant in app.lines() if tenant == "fast"]
-    assert max(itertools.accumulate(changes)) == 2
+    # The slow tenant has shown that two run at once. These short steps need not overlap.
+    assert len(changes) == 20 and max(itertools.accumulate(changes)) <= 2
 
 
 def test_runs_are_canceled_by_an_event_by_their_id_and_in_bulk(shop):
