@@ -217,7 +217,7 @@ pub(crate) fn text(view: &View, text: Option<&Text>) -> Markup {
     html! { @for span in &spans { (linked(view, span)) } }
 }
 
-/// As [`text`], for a place that is a control itself, and so can have no links.
+/// As [`text()`], for a place that is a control itself, and so can have no links.
 pub(crate) fn unlinked(view: &View, sentence: Option<&Text>) -> Markup {
     let mut sentence = sentence.cloned().unwrap_or_default();
     sentence.spans.iter_mut().for_each(|span| span.link = None);
