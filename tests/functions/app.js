@@ -56,6 +56,7 @@ define('count', {}, async ({ event, step }) => {
 define('limited', { concurrency: [{ limit: 2, key: 'event.data.tenant' }] }, ({ event, step }) =>
   step.run('work', async () => {
     log('enter', event.data.tenant);
+    while (event.data.until && !existsSync(event.data.until)) await sleep(20);
     await sleep(event.data.ms);
     log('leave', event.data.tenant);
   }),

@@ -46,17 +46,21 @@ def test_an_event_finds_its_wait_after_a_restart_and_before_the_wait_has_begun(s
     eventually(lambda: not shop.api("problems").get("problems"), PATIENCE)
 
 
-def test_a_limit_holds_for_each_key_and_explains_itself(shop):
+def test_a_limit_holds_for_each_key_and_explains_itself(shop, tmp_path):
     app = shop.open()
     slow = shop.send_all([{"name": "limited", "data": {"tenant": "slow", "ms": 600_000}}] * 2)
     eventually(lambda: app.logged("enter") == ["slow"] * 2, PATIENCE)
     assert "slow" in shop.why(shop.send("limited", tenant="slow", ms=0), "CONCURRENCY_LIMIT")
     assert "Nothing is wrong" in shop.steadfast("why", "--function-run", shop.run_of(slow[0])["run_id"])
-    for event in shop.send_all([{"name": "limited", "data": {"tenant": "fast", "ms": 50}}] * 10):
+    # The first steps wait for each other, so that they overlap on a busy machine too.
+    gate = tmp_path / "gate"
+    fast = shop.send_all([{"name": "limited", "data": {"tenant": "fast", "ms": 50, "until": str(gate)}}] * 10)
+    eventually(lambda: app.logged("enter").count("fast") >= 2, PATIENCE)
+    gate.touch()
+    for event in fast:
         shop.result(event)
     changes = [{"enter": 1, "leave": -1}[what] for what, tenant in app.lines() if tenant == "fast"]
-    # The slow tenant has shown that two run at once. These short steps need not overlap.
-    assert len(changes) == 20 and max(itertools.accumulate(changes)) <= 2
+    assert max(itertools.accumulate(changes)) == 2
 
 
 def test_runs_are_canceled_by_an_event_by_their_id_and_in_bulk(shop):
