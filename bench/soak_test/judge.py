@@ -40,10 +40,6 @@ UNITS = {
 EXCEPTIONS = {
     # The row leaves one dead tuple on each page that it has filled, and autovacuum frees these pages only after 50 dead tuples.
     "bytes: table nodes": Unit(0.10, 512 << 10),
-    # The charts keep one row for each name and hour, for eight days. An hour has at most 200 workflow types and 200 job queues.
-    "rows: meta": Unit(0.05, 500),
-    "bytes: table meta": Unit(0.10, 256 << 10),
-    "bytes: index meta_pkey": Unit(0.10, 256 << 10),
 }
 
 

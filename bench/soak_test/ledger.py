@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 # Work that has not ended so many seconds after it was ordered counts as lost.
 PATIENCE = 100
 # One order in so many has a queue, a worker and a name that the server has never seen.
-# Metrics and charts keep up to 200 names. At this rate they are full, and their memory is level, in the first half of the run.
+# Metrics and charts keep up to 200 names. At this rate they reach that limit in the first half of the run.
 VISITOR_EVERY = 25
 
 # Takes the id and the shape of an order, and returns when its result is known to be right.

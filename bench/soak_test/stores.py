@@ -12,6 +12,8 @@ Figures = dict[str, float]
 
 # PostgreSQL's own defaults for what the other suites change. Its WAL is small, so that it is recycled early in the run.
 SETTINGS = "wal_log_hints = off\nwal_keep_size = 0\nmax_wal_size = 128MB"
+# The charts keep a row for each name and hour for eight days, so these rows cannot level off within a run.
+META_ROWS = "SELECT count(*) FROM {table} WHERE key NOT LIKE 'trends/%'"
 POSTGRES_FIGURES = """
 WITH tables AS (SELECT s.*, reltoastrelid AS toast FROM pg_stat_user_tables s JOIN pg_class c ON c.oid = relid)
 SELECT 'bytes: database', pg_database_size(current_database())
@@ -55,6 +57,7 @@ class SqliteStore:
                 figures[f"bytes: {kind} {name}"] = size
                 if kind == "table":
                     figures[f"rows: {name}"] = database.execute(f"SELECT count(*) FROM {name}").fetchone()[0]
+            figures["rows: meta"] = database.execute(META_ROWS.format(table="meta")).fetchone()[0]
         return figures
 
     def cpu_seconds(self) -> float:
@@ -71,7 +74,8 @@ class PostgresStore:
 
     def figures(self) -> Figures:
         lines = (line.split("|") for line in self._server.sql(POSTGRES_FIGURES).splitlines())
-        return {name: int(value) for name, value in lines}
+        meta_rows = int(self._server.sql(META_ROWS.format(table="steadfast.meta")))
+        return {name: int(value) for name, value in lines} | {"rows: meta": meta_rows}
 
     def cpu_seconds(self) -> float:
         parent = int(Path(self._server.data, "postmaster.pid").read_text().split()[0])

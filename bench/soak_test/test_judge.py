@@ -28,14 +28,8 @@ class Judge(unittest.TestCase):
     def test_only_the_table_of_nodes_may_grow_until_its_first_vacuum(self) -> None:
         until_a_vacuum = [minute // 2 * 8192.0 for minute in MINUTES]
         self.assertEqual(problems_of("bytes: table nodes", until_a_vacuum), [])
-        self.assertTrue(problems_of("bytes: table journal", until_a_vacuum))
+        self.assertTrue(problems_of("bytes: table meta", until_a_vacuum))
         self.assertTrue(problems_of("bytes: table nodes", [3 * size for size in until_a_vacuum]))
-
-    def test_the_rows_of_the_charts_may_grow_but_no_further_row_for_each_visitor(self) -> None:
-        of_charts = [7.0 * minute for minute in MINUTES]
-        self.assertEqual(problems_of("rows: meta", of_charts), [])
-        self.assertTrue(problems_of("rows: journal", of_charts))
-        self.assertTrue(problems_of("rows: meta", [9.4 * minute for minute in MINUTES]))
 
     def test_a_sawtooth_and_a_burst_at_the_end_are_level(self) -> None:
         self.assertEqual(problems_of("dead: journal", [minute % 11 * 5000 for minute in MINUTES]), [])
