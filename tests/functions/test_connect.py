@@ -2,7 +2,9 @@
 
 import json
 import warnings
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from threading import Event
 
 import pytest
 from client import eventually
@@ -73,6 +75,24 @@ def take_call(socket):
     while (message := receive(socket)).kind != wire.GATEWAY_EXECUTOR_REQUEST:
         pass
     return wire.GatewayExecutorRequestData.FromString(message.payload)
+
+
+@contextmanager
+def holding(socket, call):
+    """Extends the lease of a call from a thread, as an SDK does. Otherwise, a slow test would lose the call after 15 seconds."""
+    done = Event()
+
+    def extend():
+        while not done.wait(1):
+            send(socket, wire.WORKER_REQUEST_EXTEND_LEASE, wire.WorkerRequestExtendLeaseData(request_id=call.request_id))
+
+    with ThreadPoolExecutor(1) as pool:
+        extending = pool.submit(extend)
+        try:
+            yield
+        finally:
+            done.set()
+        extending.result()
 
 
 def test_a_call_goes_to_a_worker_that_has_its_function_and_waits_for_one(shop):
@@ -170,14 +190,15 @@ def test_a_worker_gets_no_call_of_a_run_that_another_node_has_canceled(cluster, 
         call = take_call(socket)
         # About half of these runs are on the other node.
         canceled = set()
-        for event in [shop.send("f") for _ in range(10)]:
-            check()
-            shop.why(event, "FUNCTION_RUNS")
-            canceled.add(run_id := shop.run_of(event)["run_id"])
-            reply = shop.request("DELETE", f"/v1/runs/{run_id}")
-            check()
-            assert reply.status == 200, reply.text
-            shop.run_of(event, "Cancelled")
+        with holding(socket, call):
+            for event in [shop.send("f") for _ in range(10)]:
+                check()
+                shop.why(event, "FUNCTION_RUNS")
+                canceled.add(run_id := shop.run_of(event)["run_id"])
+                reply = shop.request("DELETE", f"/v1/runs/{run_id}")
+                check()
+                assert reply.status == 200, reply.text
+                shop.run_of(event, "Cancelled")
         last = shop.run_of(shop.send("f"))["run_id"]
         while call.run_id != last:
             assert call.run_id not in canceled
