@@ -214,6 +214,19 @@ def test_a_failure_after_the_last_of_many_deletions_of_its_schedule_is_a_new_err
     assert "disk full" in hook.wait_for("Failed")["summary"]
 
 
+def test_a_failure_after_the_first_of_many_deletions_of_its_schedule_is_a_new_error(server, hook):
+    w = Scene(server.client)
+    create_schedule(server.client, "nightly", w.queue, initial_patch={"trigger_immediately": {}})
+    eventually(lambda: server.client("DescribeSchedule", schedule_id="nightly").info.running_workflows)
+    server.client("DeleteSchedule", schedule_id="nightly")
+    # More than the 50 deletions that one filter covers.
+    for number in range(60):
+        create_schedule(server.client, "nightly", f"later-{number}")
+        server.client("DeleteSchedule", schedule_id="nightly")
+    w.step(fail("disk full"))
+    assert "disk full" in hook.wait_for("Failed")["summary"]
+
+
 def test_a_flood_is_counted_whole_and_grouped(server, hook):
     count = 53
     for number in range(count):

@@ -13,13 +13,12 @@ use uuid::Uuid;
 
 use crate::WireError;
 
-/// The maximum number of schedule ids with failed runs that one search checks for deletion.
-const SCHEDULES_MAX: usize = 500;
+/// The number of schedule ids whose index rows one query asks for.
+const IDS_PER_QUERY: usize = 500;
 /// The page size for the index rows of those schedule ids. An id has several rows if its schedule
 /// was deleted and created again.
 const PAGE_SIZE: usize = 1000;
-/// The maximum number of deletions that the resulting filter covers, to bound its size. The latest
-/// ones are kept, because their runs are the likeliest to have failed recently.
+/// The maximum number of deletions that one filter covers, to bound the size of its query.
 const DELETIONS_MAX: usize = 50;
 
 /// The creation time of a schedule, and its deletion time if it was deleted.
@@ -29,26 +28,54 @@ fn scheduled_by() -> Column {
     Column::Attribute("TemporalScheduledById".into(), SearchAttributeType::Keyword)
 }
 
-/// Finds the schedules that started the runs matching `failed`, and returns a filter for the runs
-/// that closed after such a schedule was deleted. `None` if none of the schedules was deleted.
+pub(super) struct Orphans {
+    /// Matches runs that closed after their schedule was deleted. `None` if there is no such run.
+    pub(super) filter: Option<Filter>,
+    /// False if there may be orphans that the filter does not match.
+    pub(super) is_complete: bool,
+}
+
+/// Finds the orphans among the runs that match `failed`. The deletions are checked in batches of
+/// [`DELETIONS_MAX`], latest first, and the filter is that of the first batch with an orphan.
 pub(super) async fn orphans(
     store: &dyn Store,
     namespace: Uuid,
     failed: Filter,
-) -> Result<Option<Filter>, WireError> {
-    let ids = schedules_of(store, namespace, failed).await?;
-    if ids.is_empty() {
-        return Ok(None);
+) -> Result<Orphans, WireError> {
+    let Some(ids) = schedules_of(store, namespace, failed.clone()).await? else {
+        return Ok(Orphans { filter: None, is_complete: false });
+    };
+    let mut filter = None;
+    for batch in deletions_of(store, namespace, &ids).await?.chunks(DELETIONS_MAX) {
+        let of_batch = Filter::Or(batch.to_vec());
+        let failed_of_batch = Filter::And(vec![failed.clone(), of_batch.clone()]);
+        if store.list(namespace, &failed_of_batch, &[], None, 1).await?.rows.is_empty() {
+            continue;
+        }
+        if filter.is_some() {
+            return Ok(Orphans { filter, is_complete: false });
+        }
+        filter = Some(of_batch);
     }
-    let mut lifetimes = lifetimes_of(store, namespace, &ids).await?;
-    let mut found = Vec::new();
-    for id in ids {
-        let own = lifetimes.remove(&workflow_id(&id)).unwrap_or_default();
-        found.extend(outliving(id, own));
+    Ok(Orphans { filter, is_complete: true })
+}
+
+/// Returns a filter from [`outliving`] for each deletion of these schedule ids, latest first.
+async fn deletions_of(
+    store: &dyn Store,
+    namespace: Uuid,
+    ids: &[String],
+) -> Result<Vec<Filter>, WireError> {
+    let mut deletions = Vec::new();
+    for ids in ids.chunks(IDS_PER_QUERY) {
+        let mut lifetimes = lifetimes_of(store, namespace, ids).await?;
+        for id in ids {
+            let own = lifetimes.remove(&workflow_id(id)).unwrap_or_default();
+            deletions.extend(outliving(id.clone(), own));
+        }
     }
-    found.sort_by_key(|(deleted, _)| Reverse(*deleted));
-    let filters = Vec::from_iter(found.into_iter().take(DELETIONS_MAX).map(|(_, filter)| filter));
-    Ok((!filters.is_empty()).then_some(Filter::Or(filters)))
+    deletions.sort_by_key(|(deleted, _)| Reverse(*deleted));
+    Ok(deletions.into_iter().map(|(_, filter)| filter).collect())
 }
 
 /// Returns the lifetime of each schedule that has had one of these ids, by its stored id.
@@ -74,19 +101,21 @@ async fn lifetimes_of(
     }
 }
 
+/// Returns the ids of the schedules that started the runs matching `failed`. `None` if the store
+/// refuses to count that many groups.
 async fn schedules_of(
     store: &dyn Store,
     namespace: Uuid,
     failed: Filter,
-) -> Result<Vec<String>, WireError> {
+) -> Result<Option<Vec<String>>, WireError> {
     let single = Filter::IsNull(Column::Attribute(CRON.into(), SearchAttributeType::Bool));
     let filter = Filter::And(vec![failed, Filter::Not(Box::new(single))]);
     let groups = count_groups(store, namespace, &filter, &[scheduled_by()]).await?;
-    let ids = groups.into_iter().flatten().filter_map(|(mut values, _)| match values.pop() {
+    let id_of = |(mut values, _): (Vec<Value>, u64)| match values.pop() {
         Some(Value::Text(id)) => Some(id),
         _ => None,
-    });
-    Ok(ids.take(SCHEDULES_MAX).collect())
+    };
+    Ok(groups.map(|groups| groups.into_iter().filter_map(id_of).collect()))
 }
 
 /// Returns the time and a filter for each deletion of the schedule `id`. The filter matches the runs

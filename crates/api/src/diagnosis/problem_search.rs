@@ -304,7 +304,9 @@ impl Diagnosis<'_> {
         let new_failures = |status: WorkflowExecutionStatus| async move {
             let recent = closed_recently(status, server.now);
             let orphans = orphans(&*self.frontend.node.store, self.namespace.id, recent).await?;
-            self.new_failures(status, ended(status, orphans), server.now, max, kind).await
+            let ended = ended(status, orphans.filter);
+            let found = self.new_failures(status, ended, server.now, max, kind).await?;
+            Ok(Problems { is_complete: found.is_complete && orphans.is_complete, ..found })
         };
         match kind {
             ProblemKind::Stuck => self.stuck(server, max).await,
