@@ -134,3 +134,4 @@ def test_the_search_goes_on_while_the_bucket_is_away(tmp_path):
     with ColdServer(tmp_path) as server:
         assert scene.id in server.run("find", "no mailbox")
         assert "Results may be missing: the history of 1 workflow could not be read." in server.run("find", "ada@example.com")
+        eventually(lambda: "a search cannot read the history of a workflow" in server.log())

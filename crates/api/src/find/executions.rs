@@ -189,9 +189,17 @@ async fn with_raised_error(
     row: &Row,
     results: &mut Results,
 ) -> Option<FoundWork> {
-    let Ok(errors) = raised_errors::of(search, key, row).await else {
-        results.unreadable += 1;
-        return None;
+    let errors = match raised_errors::of(search, key, row).await {
+        Ok(errors) => errors,
+        Err(error) => {
+            // An outage fails many runs for one cause, so only the first of a page is logged.
+            if results.unreadable == 0 {
+                let (workflow_id, cause) = (&*key.id, &error.message);
+                tracing::warn!(workflow_id, %cause, "a search cannot read the history of a workflow");
+            }
+            results.unreadable += 1;
+            return None;
+        }
     };
     let matched = errors.iter().find_map(|error| search.in_error(error));
     matched.zip(shown(search, key, row)).map(|(matched, run)| matched.add_to(run))
