@@ -15,7 +15,7 @@ const FLAGS = ['-f', join(folder, 'a.db'), '--cold-store', `file://${bucket}`, '
 const SETTINGS = ['system.namespaceMinRetentionLocal="1s"', 'history.hostLevelCacheMaxSizeBytes=0'];
 const stop = await startServer(...FLAGS, ...SETTINGS.flatMap((setting) => ['--dynamic-config-value', setting]));
 const { UI, checkPage, closePage, open, reloadUntil, text } = await import('../src/browser.js');
-const { COMPLETE, space } = await import('../src/space.js');
+const { COMPLETE, fail, space } = await import('../src/space.js');
 const [shop, brief] = [await space('shop'), await space('brief')];
 after(async () => {
   await Promise.all([shop.close(), brief.close()]);
@@ -23,9 +23,9 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-async function finish(s, id) {
+async function finish(s, id, commands = COMPLETE) {
   await s.start(id);
-  await s.work(COMPLETE);
+  await s.work(commands);
 }
 
 test('the page says what takes the room, and what is in the bucket', async () => {
@@ -81,14 +81,14 @@ test('a shorter retention asks first, with the number of runs that it removes, a
 });
 
 /// A closed run that is cold, and in no cache.
-async function coldRun(name) {
+async function coldRun(name, commands) {
   const s = await space(name);
-  await finish(s, 'order');
+  await finish(s, 'order', commands);
   const report = `http://${process.env.STEADFAST_HTTP_ADDRESS}/api/v1${s.path('storage')}`;
   await until(async () => (await (await fetch(report)).json()).namespaces[0].packs, 'the move');
   const { namespaceInfo } = await s.service.describeNamespace({ namespace: s.namespace });
   await s.close();
-  return { path: s.path('workflows', 'order'), packs: join(bucket, namespaceInfo.id) };
+  return { path: s.path('workflows', 'order'), find: s.path('find'), packs: join(bucket, namespaceInfo.id) };
 }
 
 test('a run and the overview say that the bucket is away', async () => {
@@ -107,11 +107,16 @@ test('a run and the overview say that the bucket is away', async () => {
   await closePage(page);
 });
 
-test('a run says that its pack is missing', async () => {
-  const run = await coldRun('lost');
+test('a run and the search say that a pack is missing', async () => {
+  const run = await coldRun('lost', fail('no mailbox ada@example.com'));
   const [day] = readdirSync(run.packs);
   rmSync(join(run.packs, day), { recursive: true });
   const { page } = await open(run.path);
   await reloadUntil(page, 'main', /its pack is missing or damaged.*\.pack/s);
+  const search = `${run.find}?q=ada@example.com`;
+  await page.goto(UI + search);
+  assert.match(await text(page, 'main'), /Results may be missing: the history of 1 workflow could not be read/);
+  assert.doesNotMatch(await text(page, 'main'), /Nothing has this text/);
+  await checkPage(search, 'find-with-unread-history');
   await closePage(page);
 });

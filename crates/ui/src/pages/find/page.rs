@@ -79,8 +79,9 @@ pub(super) async fn show(view: View, values: Values) -> Result<Response, Failure
     let content = html! {
         @if unreadable > 0 {
             p.note.is-warn { "Results may be missing: the history of " (counted(unreadable, "workflow")) " could not be read." }
+        } @else if answer.found.is_empty() {
+            (nothing(&values, &answer))
         }
-        @if answer.found.is_empty() { (nothing(&values, &answer)) }
         (tables)
         (progress(&view, &values, &answer))
     };
