@@ -32,10 +32,12 @@ def repeat_strategy(millis: int, opts: RepeatOptions) -> int | None:
 
 
 def _has_every_hour(pattern: str) -> bool:
-    """Lets the pattern's parser decide, because `*`, `*/1` and `0-23` mean the same."""
+    """Lets the pattern's parser decide, because `*/1` and `0-23` mean the same as `*`."""
     fields = pattern.split()
     if len(fields) < 5:
         return pattern == "@hourly"
+    if fields[-4] == "*":
+        return True
     hours: RepeatOptions = {"pattern": f"0 {fields[-4]} * * *"}
     return all(default_repeat_strategy(at, hours) == at + HOUR for at in range(HOUR, 25 * HOUR, HOUR))
 
