@@ -51,6 +51,9 @@ def reason_of(error):
         # Temporal's server leaves some calls without an answer when their run ends.
         case RPCError(status=RPCStatusCode.CANCELLED | RPCStatusCode.DEADLINE_EXCEEDED) | RPCTimeoutOrCancelledError() if IS_REFERENCE:
             return Reason.TRANSIENT
+        # A worker can miss an update that arrives beside a query. Steadfast sends it again, and Temporal's server rejects it.
+        case WorkflowUpdateFailedError(cause=ApplicationError(type="UnprocessedUpdate")) if IS_REFERENCE:
+            return Reason.TRANSIENT
     return Reason.OTHER
 
 
