@@ -41,11 +41,12 @@ def steps_follow_their_commits(run, _crew):
 def no_work_begins_after_a_cancellation(run, crew):
     if not run.cancellation:
         return
-    commands = run.of(*COMMANDS_OF_WORK, after=run.cancellation)
+    until = _time_of_catchable_failure(run)
+    commands = [it for it in run.of(*COMMANDS_OF_WORK, after=run.cancellation) if time_of(it) < until]
     assert not commands, f"the events {[it.event_id for it in commands]} begin work"
     # A worker learns of the cancellation with this task. One that has lost an earlier task may never learn of it.
     for task in run.of("WorkflowTaskStarted", after=run.cancellation)[:1]:
-        late = [it for it in run.ledger("step") if it["at"] > time_of(task) and not it["name"].startswith(UNDO)]
+        late = [it for it in run.ledger("step") if time_of(task) < it["at"] < until and not it["name"].startswith(UNDO)]
         if _has_lost_a_lease(run, crew, time_of(run.events[0]), time_of(task)):
             late = [it for it in late if it["execution"] in {marker.execution for marker in run.markers}]
         assert not late, f"{[it['name'] for it in late]} began"
@@ -143,15 +144,26 @@ def no_signal_is_lost(chain, crew):
 
 def it_is_reported_as_stuck(run, crew):
     assert not run.end, f"its end is {run.end}"
-    assert failed_tasks(run.events) or _last_worker_died_at_once(run, crew), "the history has no failed task"
+    if not failed_tasks(run.events):
+        assert last_worker_died_at_once(run, crew), "the history has no failed task"
+        return
     assert any(f'"{crew.stage.id(run.name)}"' in it["message"] for it in crew.stage.ledger("error")), "onError was not called"
 
 
-def _last_worker_died_at_once(run, crew):
-    # A foreign await shows only after its task, so a worker that dies then cannot tell the server.
-    last = run.of("WorkflowTaskCompleted")[-1]
-    pid = int(attributes(last).identity.split("@")[0])
-    return crew.ended.get(pid, float("inf")) <= time_of(last) + 1000
+def last_worker_died_at_once(run, crew):
+    """A foreign await shows only after its task. If the worker dies then and no further task is due, nobody can report it."""
+    commits = run.of("WorkflowTaskCompleted")
+    if not commits or run.of("WorkflowTaskScheduled", "TimerStarted", after=commits[-1]):
+        return False
+    pid = int(attributes(commits[-1]).identity.split("@")[0])
+    return crew.ended.get(pid, float("inf")) <= time_of(commits[-1]) + 1000
+
+
+def _time_of_catchable_failure(run):
+    """Cancelled work may fail with an error of its own. In the workflow "plan", the calls of code that catches it count as clean-up."""
+    failures = run.of("ActivityTaskFailed", "ChildWorkflowExecutionFailed", after=run.cancellation)
+    is_lenient = attributes(run.events[0]).workflow_type.name == "plan"
+    return time_of(failures[0]) if failures and is_lenient else float("inf")
 
 
 def _by_name(values):

@@ -9,7 +9,7 @@ from crew import Crew
 from google.protobuf.json_format import MessageToDict
 from history import attributes
 from programs import Rejected
-from rules import RULES, it_is_reported_as_stuck, no_signal_is_lost
+from rules import RULES, it_is_reported_as_stuck, last_worker_died_at_once, no_signal_is_lost
 from runs import Run
 from scenarios import WORKFLOWS, Scenario
 
@@ -65,7 +65,7 @@ class Trial(Crew):
             run_id = run.events[-1].workflow_execution_continued_as_new_event_attributes.new_execution_run_id
 
     def _follow_until_stuck(self, name, run_id):
-        run = self._await(name, run_id, lambda it: it.end or failed_tasks(it.events))
+        run = self._await(name, run_id, lambda it: it.end or failed_tasks(it.events) or last_worker_died_at_once(it, self))
         self.apply([it_is_reported_as_stuck], run)
         if not run.end:
             self.stage.site.client()("TerminateWorkflowExecution", workflow_execution={"workflow_id": self.stage.id(name)})
