@@ -9,7 +9,12 @@ from crew import Crew
 from google.protobuf.json_format import MessageToDict
 from history import attributes
 from programs import Rejected
-from rules import RULES, it_is_reported_as_stuck, last_worker_died_at_once, no_signal_is_lost
+from rules import (
+    RULES,
+    it_is_reported_as_stuck,
+    last_worker_died_at_once,
+    no_signal_is_lost,
+)
 from runs import Run
 from scenarios import WORKFLOWS, Scenario
 
