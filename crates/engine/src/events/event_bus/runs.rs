@@ -176,7 +176,9 @@ impl Transaction<'_> {
             gates,
             is_canceled: canceled.is_some(),
             rank: due.saturating_sub((priority.clamp(-PRIORITY_MAX, PRIORITY_MAX) * 1e9) as i64),
-            nominal_start: singleton.as_ref().map_or(0, |_| self.time() - lateness),
+            // The time of the run's event or timer, which every later event exceeds. The clock would
+            // not do: it can go back, for example when the bus moves to another node.
+            nominal_start: singleton.as_ref().map_or(0, |_| self.moment.max(time)),
             lateness,
             cancels_itself: nominal_cancel > 0,
             singleton: singleton.unwrap_or_default(),

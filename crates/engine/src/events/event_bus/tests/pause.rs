@@ -235,6 +235,27 @@ fn the_queue_of_a_singleton_waits_for_a_second_pause_and_for_a_rerun() {
 }
 
 #[test]
+fn an_event_during_the_pause_is_skipped_although_the_clock_was_set_back_after_the_start() {
+    story(&singleton("skip"), |world| {
+        world.until(10);
+        world.set_bus_behind(2);
+        let first = world.events(&json!({"name": "f", "data": {"n": 0, "key": "x"}}));
+        world.ask_without_settling(Request::Send(first)).unwrap();
+        // Only the dispatch of the first event sees the later clock.
+        world.set_bus_behind(0);
+        world.settle();
+        world.set_bus_behind(2);
+        pause(world);
+        world.send("f", 1, "x");
+        world.set_bus_behind(0);
+        world.until(100);
+        resume(world);
+        world.until(5 * DAY);
+        assert_eq!(world.statuses("f"), [Completed]);
+    });
+}
+
+#[test]
 fn an_event_during_the_pause_cancels_the_open_run_of_its_singleton() {
     story(&singleton("cancel"), |world| {
         world.send("f", 0, "x");

@@ -197,15 +197,20 @@ impl World {
     }
 
     pub(super) fn try_ask(&mut self, request: Request) -> Result<Response, Rejection> {
-        let ticket = self.bus.submit(request);
         // Take the response before settling. Settling may reload the bus, and a reloaded bus
         // numbers its tickets from the start again, which could overwrite this response.
+        let response = self.ask_without_settling(request);
+        self.settle();
+        response
+    }
+
+    /// Returns as soon as the bus has answered, so before it has dispatched a new event.
+    pub(super) fn ask_without_settling(&mut self, request: Request) -> Result<Response, Rejection> {
+        let ticket = self.bus.submit(request);
         while !self.responses.contains_key(&ticket) {
             assert!(self.step());
         }
-        let response = self.responses.remove(&ticket).unwrap();
-        self.settle();
-        response
+        self.responses.remove(&ticket).unwrap()
     }
 
     pub(super) fn events(&mut self, events: &Value) -> Vec<Event> {
@@ -293,7 +298,7 @@ impl World {
         self.time.since(BEGIN).as_secs_f64().round()
     }
 
-    fn settle(&mut self) {
+    pub(super) fn settle(&mut self) {
         for _ in 0..100_000 {
             if !self.step() {
                 return;
