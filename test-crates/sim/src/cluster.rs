@@ -36,6 +36,7 @@ pub(crate) struct Cluster {
     pub(crate) cold_store: Option<ColdStore>,
     /// The nodes that start from now on drain it.
     pub(crate) outbox: Shared<Option<api::outbox::Settings>>,
+    pub(crate) has_had_fault: Shared<bool>,
     /// By how much the wall clock of a new process may be wrong.
     clock_offset_max: Millis,
     ports: ClusterPorts,
@@ -72,6 +73,7 @@ impl Cluster {
             nodes: Shared::default(),
             other_site: Shared::default(),
             is_replaced: Shared::default(),
+            has_had_fault: Shared::default(),
         })
     }
 

@@ -115,6 +115,10 @@ impl World for Connection {
         self.is_gentle
     }
 
+    fn may_have_had_silent_node(&self) -> bool {
+        !self.is_gentle && *self.cluster.has_had_fault.lock()
+    }
+
     fn problem(&self, text: String) {
         trace::problem(text);
     }

@@ -98,6 +98,7 @@ pub(crate) async fn restart_in_turn(cluster: Arc<Cluster>, until: Millis) {
 
 async fn happen(cluster: &Arc<Cluster>, fault: Fault, node: usize, span: Millis) {
     let Some(process) = cluster.process(node) else { return };
+    *cluster.has_had_fault.lock() = true;
     let tell = |what: &str| trace::outline(format_args!("{what} for {span} ms"));
     let damage = async |routes: Vec<Route>, defect: Defect| {
         tell(&format!("{routes:?} are {defect:?}"));

@@ -45,6 +45,10 @@ pub trait World: Send + Sync {
     fn clocks_agree(&self) -> bool;
     /// Whether planned restarts are the only faults. Then nothing may run twice.
     fn is_gentle(&self) -> bool;
+    /// Whether a fault may have kept a node from answering the pings of the others so far.
+    fn may_have_had_silent_node(&self) -> bool {
+        false
+    }
     /// Records an error of the server.
     fn problem(&self, text: String);
     /// Counts something for the summary.

@@ -24,8 +24,8 @@ use crate::world::{Caller, Millis, lock};
 const WORKFLOWS_MAX: usize = 2;
 const ACTIVITIES_MAX: usize = 1;
 const PACE: Millis = 500;
-/// After about so long, a node answers although another one has not read a new rule. That one applies it a little later
-/// (docs/guides/limits-per-key.md).
+/// After about so long, a node answers although another one has not read a new rule. It does not wait for a silent node at all.
+/// Such a node applies the rule a little later (docs/guides/limits-per-key.md).
 const UNCONFIRMED_AFTER: Millis = 2900;
 const MISSED_RULE_APPLIES: Millis = 4000;
 const KEYS: [&str; 2] = ["key-a", "key-b"];
@@ -37,12 +37,19 @@ pub(super) struct Limits {
     worker: Worker,
     /// The type and the plan of each workflow, by id.
     started: Mutex<BTreeMap<String, (&'static str, Plan)>>,
+    /// From this time on, every node has the rules.
+    rules_apply_at: Mutex<Millis>,
 }
 
 impl Limits {
     pub(super) fn new(caller: Caller) -> Arc<Self> {
         let worker = Worker { caller: caller.clone(), ledger: Arc::default() };
-        Arc::new(Self { caller, worker, started: Mutex::default() })
+        Arc::new(Self {
+            caller,
+            worker,
+            started: Mutex::default(),
+            rules_apply_at: Mutex::default(),
+        })
     }
 
     pub(super) async fn prepare(&self) -> Option<()> {
@@ -73,8 +80,9 @@ impl Limits {
             let request = SetLimitRuleRequest { namespace: NAMESPACE.to_owned(), rule: Some(rule) };
             self.caller.must("a limit rule", &request).await?;
         }
-        if self.caller.now() - began >= UNCONFIRMED_AFTER {
-            self.caller.sleep(MISSED_RULE_APPLIES).await;
+        let now = self.caller.now();
+        if now - began >= UNCONFIRMED_AFTER || self.caller.may_have_had_silent_node() {
+            *lock(&self.rules_apply_at) = now + MISSED_RULE_APPLIES;
         }
         Some(())
     }
@@ -85,6 +93,10 @@ impl Limits {
 
     pub(super) async fn play(&self, mark: &str) -> Option<()> {
         let caller = &self.caller;
+        let until_rules_apply = lock(&self.rules_apply_at).saturating_sub(caller.now());
+        if until_rules_apply > 0 {
+            caller.sleep(until_rules_apply).await;
+        }
         let plan = Plan {
             key: caller.one_of(&KEYS).to_owned(),
             activities: vec![LIMITED.to_owned(); caller.below(3) as usize],
