@@ -163,7 +163,8 @@ def _time_of_catchable_failure(run):
     """Cancelled work may fail with an error of its own. In the workflow "plan", the calls of code that catches it count as clean-up."""
     failures = run.of("ActivityTaskFailed", "ChildWorkflowExecutionFailed", after=run.cancellation)
     is_lenient = attributes(run.events[0]).workflow_type.name == "plan"
-    return time_of(failures[0]) if failures and is_lenient else float("inf")
+    catches = any(it["kind"] == "caught" for it in walk(run.input[0]))
+    return time_of(failures[0]) if failures and is_lenient and catches else float("inf")
 
 
 def _by_name(values):
