@@ -46,7 +46,8 @@ def addresses(port, http_port, ui_port):
 @contextmanager
 def cassandra() -> Iterator[dict[str, str]]:
     relays, full_jit = (os.environ.get(f"{CASSANDRA}_{name}") == "1" for name in ("RELAYS", "FULL_JIT"))
-    heap = os.environ.get(f"{CASSANDRA}_HEAP", "512m")
+    # A suite shares these replicas. Their memtables and a request of 16 MiB together take up to 500 MB of the heap.
+    heap = os.environ.get(f"{CASSANDRA}_HEAP", "1g")
     with Ring(relays=relays, full_jit=full_jit, heap=heap) as ring, control_port(ring) as control:
         try:
             yield {CASSANDRA: ring.addresses(), f"{CASSANDRA}_CONTROL": control}
