@@ -9,7 +9,7 @@ import { note, traceOf } from './ledger.mjs';
 import { workflows } from './plan.mjs';
 import { load, sdk } from './sdk.mjs';
 
-const describe = (error) => ({ name: error.name, message: error.message });
+const describe = ({ name, message, cause }) => ({ name, message, cause: cause?.name });
 const withKey = ({ keyFile, ...options }) =>
   keyFile ? { ...options, apiKey: async () => readFileSync(keyFile, 'utf8') } : options;
 let client;

@@ -8,6 +8,7 @@ from client import HOUR, eventually
 from history import event_name
 from plans import activity, halt, parallel, sequence, signal, sleep, step
 from programs import Rejected
+from servers import on_one_server
 from windows import no_stall
 
 # The seconds in which a worker must report, or else its steps go to the other one.
@@ -146,3 +147,16 @@ def test_after_a_kill_between_steps_at_most_the_latest_runs_again(stage, victim)
         stage.site.revive()
     stage.check_all(caller)
     assert stage.executions("run") == {"a": 1, "b": 2 if victim == "worker" and "b" not in recorded else 1, "c": 1}
+
+
+@on_one_server
+def test_a_heartbeat_that_meets_no_server_is_reported_with_its_cause(stage):
+    worker = stage.worker()
+    stage.start(worker, run=activity("work", gate="late"))
+    eventually(lambda: stage.ledger("activity") != [])
+    stage.site.end()
+    report = eventually(lambda: next((it for it in stage.ledger("error") if 'activity "work"' in it["message"]), None))
+    stage.site.revive()
+    assert report.get("cause") == "UnreachableError"
+    stage.open("late")
+    stage.check_all(worker)

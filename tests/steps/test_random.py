@@ -12,6 +12,13 @@ from servers import on_one_server
 
 # The warnings about branches that have lost a race, or whose sibling has failed.
 LEFTOVERS = re.compile("has ended without waiting for|has ended with unread signals|lost a race")
+OUTAGES = ("UnreachableError", "ServerError")
+
+
+def is_from_an_outage(error):
+    """The connection reports a call that it repeats. An activity reports a heartbeat, which is sent only once."""
+    is_heartbeat = error["message"].startswith("the server has not taken a report of activity")
+    return error["cause" if is_heartbeat else "name"] in OUTAGES
 
 
 class Troupe(Crew):
@@ -39,7 +46,7 @@ class Troupe(Crew):
         for run, result in self.results.items():
             self.stage.check(run, result)
         # The history has only the first failure of a task.
-        errors = [it for it in self.stage.ledger("error") if it["name"] not in ("UnreachableError", "ServerError")]
+        errors = [it for it in self.stage.ledger("error") if not is_from_an_outage(it)]
         assert [it for it in errors if not LEFTOVERS.search(it["message"])] == []
 
 

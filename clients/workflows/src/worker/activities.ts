@@ -46,9 +46,10 @@ async function runAttempt(
   claimId: string,
 ): Promise<void> {
   const label = `activity "${task.activityType?.name}"`;
-  const report = (error: Error): void => {
-    if (isLostTask(error) || error instanceof ClosedError) return;
-    connection.report(new Error(`the server has not taken a report of ${label}: ${error.message}`));
+  const report = (cause: Error): void => {
+    if (isLostTask(cause) || cause instanceof ClosedError) return;
+    const what = `the server has not taken a report of ${label}`;
+    connection.report(new Error(`${what}: ${cause.message}`, { cause }));
   };
   const heartbeats = new Heartbeats(connection, task, report);
   const info = {
