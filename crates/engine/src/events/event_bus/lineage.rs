@@ -137,6 +137,9 @@ impl Lineage {
             end_time: time,
         };
         match self.runs.iter_mut().find(|run| run.id == run_id) {
+            // A run ends its `cancelOn` waits and reports its end in separate transactions. An
+            // event can withdraw its work between the two, and the report must not undo that.
+            Some(run) if run.state() == WorkState::Withdrawn && state == WorkState::Undone => {}
             Some(run) => *run = LineageRun { start_time: run.start_time, ..ended },
             None => self.runs.insert(0, ended),
         }

@@ -114,6 +114,23 @@ fn a_withdrawal_of_undone_work_outlasts_its_event() {
 }
 
 #[test]
+fn a_withdrawal_counts_that_overtakes_the_end_of_a_canceled_replay() {
+    story(&json!({"id": "f", "cancel": [{"event": "stop"}], "program": napping()}), |world| {
+        world.send("f", 1, "");
+        let first = only_run(world).id;
+        cancel(world, &first, 1);
+        let second = replay(world, &first).unwrap();
+        world.until(2);
+        world.give(&second, Input::Cancel("by a test".to_owned())).unwrap();
+        world.deliver_until_end();
+        world.send("stop", 1, "");
+        for id in [&first, &second] {
+            assert_eq!((work(world, id), replay(world, id)), (WorkState::Withdrawn, None));
+        }
+    });
+}
+
+#[test]
 fn a_cancellation_reaches_the_events_of_a_debounce_and_a_batch_and_spares_later_ones() {
     let options = [
         ("debounce", json!({"period": "3d"})),

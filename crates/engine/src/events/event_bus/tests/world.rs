@@ -34,6 +34,7 @@ use crate::owned_rows::rules::Rules as _;
 use crate::tests::random::Random;
 use crate::tests::rows::{Rows, find};
 use crate::tests::world::TestEnv;
+use crate::values::formats::functions::request::Kind;
 use crate::values::ids::Now;
 use crate::values::rejection::Rejection;
 use crate::values::steady_time::SteadyTime;
@@ -211,6 +212,21 @@ impl World {
             assert!(self.step());
         }
         self.responses.remove(&ticket).unwrap()
+    }
+
+    /// Gives the bus those requests of a closed run that come before the report of its end. The
+    /// whole message stays on its way, so the bus gets the rest when the world next settles.
+    pub(super) fn deliver_until_end(&mut self) {
+        let pending = self.work.iter().find_map(|work| match work {
+            Pending::Deliver(_, AddressedMessage { message: Message::ToEventBus(it), .. }) => {
+                Some(it.clone())
+            }
+            _ => None,
+        });
+        let mut of_run = *pending.unwrap();
+        let end = of_run.requests.iter().position(|it| matches!(it.kind, Some(Kind::Closed(_))));
+        of_run.requests.truncate(end.unwrap());
+        self.ask_without_settling(Request::OfRun(of_run)).unwrap();
     }
 
     pub(super) fn events(&mut self, events: &Value) -> Vec<Event> {
