@@ -66,6 +66,20 @@ struct Last {
 }
 
 impl Last {
+    /// The fast path estimates the monotonic time from the wall clock, to save a second reading. The two clocks may differ in
+    /// speed, so the estimate is corrected once a second. Otherwise the slow path would count the drift as time that has passed.
+    fn read(&mut self, wall: Timestamp, monotonic: impl FnOnce() -> Duration) {
+        if let Some(passed) = self.time.go_on(wall) {
+            let estimate = self.at + passed;
+            self.at = if estimate.as_secs() == self.at.as_secs() { estimate } else { monotonic() };
+            return;
+        }
+        let (at, before) = (monotonic(), self.time);
+        self.time.read(wall, at.saturating_sub(self.at));
+        self.at = at;
+        self.note_jump(before);
+    }
+
     fn note_jump(&mut self, before: SteadyTime) {
         if self.time.last_jump() != before.last_jump() {
             self.before_jump = Some(before);
@@ -144,17 +158,7 @@ impl Clock for SystemClock {
 
     fn read(&self) -> SteadyTime {
         let mut last = lock(&self.last);
-        let wall = wall_time();
-        if let Some(passed) = last.time.go_on(wall) {
-            last.at += passed;
-        } else {
-            let at = self.started.elapsed();
-            let passed = at.saturating_sub(last.at);
-            last.at = at;
-            let before = last.time;
-            last.time.read(wall, passed);
-            last.note_jump(before);
-        }
+        last.read(wall_time(), || self.started.elapsed());
         last.time
     }
 
@@ -176,6 +180,18 @@ mod tests {
     use store::MemoryStore;
 
     use super::*;
+
+    #[test]
+    fn a_fast_monotonic_clock_does_not_put_the_time_ahead_after_a_busy_hour() {
+        let start = wall_time();
+        let mut last = Last { time: SteadyTime::of(start), at: Duration::ZERO, before_jump: None };
+        let busy = (0..3_600_000).step_by(70);
+        for passed in busy.chain([3_601_100]).map(Duration::from_millis) {
+            last.read(start.after(passed), || passed.mul_f64(1.02));
+            assert_eq!(last.time.ahead(), Duration::ZERO);
+            assert_eq!(last.time.set_back_to(), Timestamp(0));
+        }
+    }
 
     #[tokio::test]
     async fn after_a_kill_and_a_correction_time_does_not_run_backwards() {
