@@ -23,8 +23,11 @@ use crate::values::rejection::Rejection;
 pub const ENTRY_MAX: u64 = 64 << 10;
 const METADATA_MAX: u64 = if cfg!(test) { 128 << 10 } else { 4 << 20 };
 const SPANS_MAX: u64 = 8 << 20;
-/// The maximum length in bytes of a metadata kind, a score's name, and a span's or step's id.
+/// The maximum length in bytes of a score's name, and of a span's or step's id.
 const NAME_MAX: usize = 128;
+/// The maximum length in bytes of a metadata kind. Since version 4.26, the TypeScript SDK sends each
+/// score as a kind of its own, `inngest.score.NAME`, so a kind has room for a prefix and a name.
+const KIND_MAX: usize = 2 * NAME_MAX;
 const WARNINGS_MAX: usize = 20;
 
 const SCORE: &str = "inngest.score";
@@ -41,7 +44,7 @@ pub enum AnnotationError {
     OfStep(Arc<serde_json::Error>),
     #[error("{0:?} is not the id of a span")]
     TargetSpan(String),
-    #[error("metadata needs a kind of at most {NAME_MAX} bytes")]
+    #[error("metadata needs a kind of at most {KIND_MAX} bytes")]
     Kind,
     #[error("an update of metadata has {size} bytes, and may have {ENTRY_MAX}")]
     UpdateTooLarge { size: usize },
@@ -202,7 +205,7 @@ impl Update {
     }
 
     fn check(&self) -> Result<(), AnnotationError> {
-        if !(1..=NAME_MAX).contains(&self.kind.len()) {
+        if !(1..=KIND_MAX).contains(&self.kind.len()) {
             return Err(AnnotationError::Kind);
         }
         let size = self.values.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
