@@ -11,8 +11,12 @@ const NAME = 'STEADFAST_JOBS_SANDBOX';
 /** A bundle in the format of ES modules has no `__dirname`. */
 const REGISTER = typeof __dirname === 'string' ? join(__dirname, 'register.js') : '';
 
-/** A child cannot have the debugger's port of its parent. */
-const ownFlags = () => process.execArgv.map((flag) => flag.replace(/^(--inspect[\w-]*)(=.*)?$/, '$1=0'));
+/**
+ * A child cannot have the debugger's port of its parent. BullMQ and Bull give a port to each flag that begins with `--inspect`, so
+ * this drops the one that takes none. `node --test` passes it to every test.
+ */
+const ownFlags = () =>
+  process.execArgv.filter((flag) => !flag.startsWith('--inspect-publish-uid=')).map((flag) => flag.replace(/^(--inspect[\w-]*)(=.*)?$/, '$1=0'));
 
 /**
  * Changes the options of a Worker that BullMQ is about to read. It reads the getters whenever it starts a sandbox.

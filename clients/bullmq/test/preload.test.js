@@ -103,6 +103,12 @@ test('the module reaches sandboxes, and reads the environment only when it needs
   assert.deepEqual(await names(queue), ['own flags', 'process', 'thread']);
 });
 
+test('sandboxes start under a flag of the debugger that takes no port', async (t) => {
+  const { name, queue } = scene(t);
+  await run(['--inspect-publish-uid=stderr,http', write('debugger.cjs', sandboxes(LINE))], { NEXT: name });
+  assert.deepEqual(await names(queue), ['own flags', 'process', 'thread']);
+});
+
 test('a worker with a backend of its own leaves its sandboxes alone', (t) => {
   assert.equal(scene(t).worker(PROCESSOR, { autorun: false }).opts.workerForkOptions, undefined);
 });
