@@ -10,8 +10,7 @@ pub(crate) type Digest = [u8; 16];
 
 #[expect(clippy::expect_used, reason = "it fails only for a sequence without a length")]
 pub(crate) fn encode<T: Serialize + ?Sized>(value: &T) -> Bytes {
-    let bytes: Vec<u8> =
-        postcard::to_extend(value, Vec::new()).expect("each sequence has a length");
+    let bytes = postcard::to_vec(value).expect("each sequence has a length");
     bytes.into_boxed_slice().into()
 }
 

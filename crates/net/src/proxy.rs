@@ -48,7 +48,7 @@ impl Proxy {
     }
 
     fn unless_excepted(&self, address: &Uri, exceptions: &str) -> Option<Intercept> {
-        let matcher = Matcher::builder().https(&*self.address).no(exceptions).build();
+        let matcher = Matcher::builder().https(&*self.address).no(exceptions).build_lossy();
         // This client speaks neither SOCKS nor TLS with a proxy.
         matcher.intercept(address).filter(|proxy| proxy.uri().scheme() == Some(&Scheme::HTTP))
     }

@@ -34,7 +34,7 @@ impl Key {
     /// # Errors
     /// The operating system gives no random numbers.
     pub(crate) fn generate() -> Result<Self, Error> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(tls_trust::crypto_provider());
         let pair = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new());
         let pair = pair.map_err(|_| Error::FailedToGetRandomBytes)?;
         let private = PrivatePkcs8KeyDer::from(pair.as_ref().to_vec());

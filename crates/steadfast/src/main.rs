@@ -10,13 +10,12 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// By default, mimalloc keeps freed pages for a second. In that time, large requests free more than a small memory limit allows.
 #[cfg(feature = "mimalloc")]
-#[expect(unsafe_code, reason = "mimalloc has no safe function for its options")]
+#[expect(unsafe_code, reason = "the safe `option_set` would override `MIMALLOC_PURGE_DELAY`")]
 fn purge_freed_pages_sooner() {
-    /// `mi_option_purge_delay` in `mimalloc.h`. The crate has no name for it.
-    const PURGE_DELAY: libmimalloc_sys::mi_option_t = 15;
+    use mimalloc::sys::{mi_option_purge_delay, mi_option_set_default};
     const MILLISECONDS: std::ffi::c_long = 50;
     // SAFETY: the function only stores a number, and no other thread exists yet.
-    unsafe { libmimalloc_sys::mi_option_set_default(PURGE_DELAY, MILLISECONDS) };
+    unsafe { mi_option_set_default(mi_option_purge_delay, MILLISECONDS) };
 }
 
 fn main() -> ExitCode {

@@ -54,7 +54,7 @@ pub(crate) async fn announce_slow_join(
     other: Option<&PostgresAddress>,
 ) -> Infallible {
     const SLOW: &str = "it is still joining; with a guard, each host of its --other-site must first show its commits";
-    let Some((mut gate, other)) = gate.zip(other) else { return std::future::pending().await };
+    let Some((mut gate, other)) = gate.zip(other) else { std::future::pending().await };
     let mut fault = SLOW.to_owned();
     loop {
         sleep(ANNOUNCE_EVERY).await;

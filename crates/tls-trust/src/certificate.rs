@@ -6,7 +6,7 @@ use rustls::CertificateError;
 use rustls::pki_types::{SubjectPublicKeyInfoDer, UnixTime};
 use x509_cert::der::oid::db::{rfc4519::CN, rfc5280};
 use x509_cert::der::oid::{AssociatedOid, ObjectIdentifier};
-use x509_cert::der::{self, AnyRef, Decode, Encode as _, Reader as _, SliceReader};
+use x509_cert::der::{self, AnyRef, Decode, Encode as _, Reader as _, SliceReader, Tag};
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::{TbsCertificate, Version};
@@ -57,7 +57,7 @@ fn signed_part(certificate: &[u8]) -> der::Result<&[u8]> {
 pub fn public_key(certificate: &[u8]) -> der::Result<SubjectPublicKeyInfoDer<'_>> {
     let mut fields = SliceReader::new(AnyRef::from_der(signed_part(certificate)?)?.value())?;
     // The version, if there is one; the serial number, the algorithm, the issuer, the validity and the subject.
-    let before = 5 + usize::from(fields.peek_tag()?.is_context_specific());
+    let before = 5 + usize::from(Tag::peek(&fields)?.is_context_specific());
     for _ in 0..before {
         fields.tlv_bytes()?;
     }
@@ -75,34 +75,34 @@ impl<'a> Certificate<'a> {
     }
 
     fn fields(&self) -> &TbsCertificate {
-        &self.parsed.tbs_certificate
+        self.parsed.tbs_certificate()
     }
 
-    pub(crate) fn extension<'s, T: Decode<'s> + AssociatedOid>(
+    pub(crate) fn extension<'s, T: Decode<'s, Error = der::Error> + AssociatedOid>(
         &'s self,
     ) -> Result<Option<T>, CertificateError> {
-        Ok(self.fields().get().map_err(unusable)?.map(|(_, extension)| extension))
+        Ok(self.fields().get_extension().map_err(unusable)?.map(|(_, extension)| extension))
     }
 
     /// Its first and its last second.
     pub(crate) fn validity(&self) -> [UnixTime; 2] {
-        let validity = self.fields().validity;
+        let validity = self.fields().validity();
         [validity.not_before, validity.not_after]
             .map(|at| UnixTime::since_unix_epoch(at.to_unix_duration()))
     }
 
     pub(crate) fn has_unknown_critical_extension(&self) -> bool {
-        let mut all = self.fields().extensions.iter().flatten();
+        let mut all = self.fields().extensions().into_iter().flatten();
         all.any(|one| one.critical && !KNOWN.contains(&one.extn_id))
     }
 
     pub(crate) fn has_name_constraints(&self) -> bool {
-        let mut all = self.fields().extensions.iter().flatten();
+        let mut all = self.fields().extensions().into_iter().flatten();
         all.any(|one| one.extn_id == rfc5280::ID_CE_NAME_CONSTRAINTS)
     }
 
     pub(crate) fn is_version_1(&self) -> bool {
-        self.fields().version == Version::V1
+        self.fields().version() == Version::V1
     }
 
     pub(crate) fn is_self_issued(&self) -> bool {
@@ -110,22 +110,24 @@ impl<'a> Certificate<'a> {
     }
 
     pub(crate) fn names_as_issuer(&self, ca: &Certificate<'_>) -> bool {
-        self.fields().issuer == ca.fields().subject
+        self.fields().issuer() == ca.fields().subject()
     }
 
     /// `None` if its kind of signature cannot be checked.
     pub(crate) fn is_signed_by(&self, ca: &Certificate<'_>) -> Option<bool> {
-        let named = self.fields().signature.to_der().ok()?;
+        let named = self.fields().signature().to_der().ok()?;
         let named = AnyRef::from_der(&named).ok()?.value();
-        let key_kind = ca.fields().subject_public_key_info.algorithm.to_der().ok()?;
+        let key_kind = ca.fields().subject_public_key_info().algorithm.to_der().ok()?;
         let key_kind = AnyRef::from_der(&key_kind).ok()?.value();
         let possible = algorithms().all.iter().copied().filter(|it| {
             it.signature_alg_id().as_ref() == named && it.public_key_alg_id().as_ref() == key_kind
         });
         possible.clone().next()?;
         let (key, signed) = (public_key(ca.der).ok()?, signed_part(self.der).ok()?);
-        let is_consistent = self.parsed.signature_algorithm == self.fields().signature;
-        Some(is_consistent && is_signed(&key, possible, signed, self.parsed.signature.as_bytes()?))
+        let is_consistent = self.parsed.signature_algorithm() == self.fields().signature();
+        Some(
+            is_consistent && is_signed(&key, possible, signed, self.parsed.signature().as_bytes()?),
+        )
     }
 
     /// The DNS names, and the addresses.
@@ -142,7 +144,7 @@ impl<'a> Certificate<'a> {
     }
 
     pub(crate) fn common_names(&self) -> Vec<String> {
-        let subject = self.fields().subject.0.iter().flat_map(|part| part.0.iter());
+        let subject = self.fields().subject().iter();
         let names = subject.filter(|attribute| attribute.oid == CN);
         names.map(|name| String::from_utf8_lossy(name.value.value()).into_owned()).collect()
     }

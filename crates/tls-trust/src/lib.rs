@@ -18,4 +18,5 @@ pub use self::authorities::{
 };
 pub use self::certificate::{Purpose, public_key};
 pub use self::host::HostCheck;
+pub use self::signatures::crypto_provider;
 pub use self::verifier::Verifier;

@@ -6,7 +6,7 @@ use p521::ecdsa::signature::hazmat::PrehashVerifier as _;
 use p521::ecdsa::{Signature, VerifyingKey};
 use ring::digest::{self, SHA256, SHA384, SHA512};
 use rustls::SignatureScheme;
-use rustls::crypto::WebPkiSupportedAlgorithms;
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{
     AlgorithmIdentifier, InvalidSignature, SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer,
     alg_id,
@@ -31,8 +31,15 @@ static SCHEMES: LazyLock<Vec<(SignatureScheme, &'static [Algorithm])>> = LazyLoc
     schemes
 });
 
+/// The cryptography of every TLS connection. `ring` has no post-quantum key exchange, but the provider that has one, `aws-lc-rs`,
+/// would add a large C library to each build.
+#[expect(deprecated, reason = "rustls deprecates it for the lack of that key exchange")]
+pub fn crypto_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
 fn of_ring() -> WebPkiSupportedAlgorithms {
-    rustls::crypto::ring::default_provider().signature_verification_algorithms
+    crypto_provider().signature_verification_algorithms
 }
 
 pub(crate) fn algorithms() -> WebPkiSupportedAlgorithms {

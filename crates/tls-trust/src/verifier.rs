@@ -14,7 +14,7 @@ use crate::authorities::Authorities;
 use crate::certificate::{Purpose, public_key};
 use crate::host::HostCheck;
 use crate::refusal::unusable;
-use crate::signatures::{algorithms, is_signed};
+use crate::signatures::{algorithms, crypto_provider, is_signed};
 
 const NO_PROOF: &str = "the signature of the handshake is wrong, or its key is too short";
 
@@ -35,7 +35,7 @@ impl Verifier {
         self,
         versions: &[&'static SupportedProtocolVersion],
     ) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, rustls::Error> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let builder =
             ClientConfig::builder_with_provider(provider).with_protocol_versions(versions)?;
         Ok(builder.dangerous().with_custom_certificate_verifier(Arc::new(self)))
@@ -134,7 +134,7 @@ mod tests {
     #[ignore = "needs openssl"]
     fn without_checks_the_server_must_still_have_the_key_of_its_certificate() {
         let (own, other) = (self_signed(), self_signed());
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         for (version, key) in [(&TLS12, &own), (&TLS13, &own), (&TLS12, &other), (&TLS13, &other)] {
             let signer = any_supported_type(&PrivateKeyDer::from_pem_slice(key).unwrap()).unwrap();
             let shown =

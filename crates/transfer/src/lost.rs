@@ -175,7 +175,7 @@ impl Reader {
             let id = if owns_rows { loss.id.clone() } else { id_of(&key) };
             self.losses.push((
                 key.namespace,
-                Some(key.run_id).filter(|_| !owns_rows),
+                (!owns_rows).then_some(key.run_id),
                 Loss { id, ..loss },
             ));
         }

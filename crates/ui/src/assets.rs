@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use axum::routing::{MethodRouter, get};
-use maud::{Markup, PreEscaped};
+use maud::Html;
 
 pub(crate) struct Asset {
     path: &'static str,
@@ -52,8 +52,8 @@ static BUILD: LazyLock<String> = LazyLock::new(|| {
 });
 
 /// The icons that all pages share.
-pub(crate) fn icons() -> Markup {
-    PreEscaped(include_str!("assets/icons.svg").to_owned())
+pub(crate) fn icons() -> Html {
+    Html::from_already_escaped_const(include_str!("assets/icons.svg"))
 }
 
 impl Asset {

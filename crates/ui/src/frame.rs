@@ -8,8 +8,8 @@ use crate::kit::component::icon;
 use crate::kit::forgery;
 use crate::kit::view::{Decoding, View};
 use crate::kit::words::counted;
-use axum::response::{Html, IntoResponse, Response};
-use maud::{DOCTYPE, Markup, html};
+use axum::response::{self, IntoResponse, Response};
+use maud::{DOCTYPE, Html, html};
 
 use crate::assets::{ICON, SCRIPT, STYLE, icons};
 pub(crate) use crate::navigation::MenuItem;
@@ -23,7 +23,7 @@ pub(crate) struct Page {
     /// Begins with the state, so that people can tell browser tabs apart.
     pub(crate) title: String,
     /// The content of `main`.
-    pub(crate) main: Markup,
+    pub(crate) main: Html,
     /// The execution that the page is about, for links into other tools: its id and run id.
     pub(crate) execution: Option<(String, String)>,
     /// Roughly how many milliseconds of a core the page needs, if it also waits for workers. For other pages, the time is
@@ -32,7 +32,7 @@ pub(crate) struct Page {
 }
 
 impl Page {
-    pub(crate) fn new(place: MenuItem, title: impl Into<String>, main: Markup) -> Self {
+    pub(crate) fn new(place: MenuItem, title: impl Into<String>, main: Html) -> Self {
         Self { place, title: title.into(), main, execution: None, cost: None }
     }
 
@@ -61,7 +61,7 @@ impl Page {
     }
 }
 
-fn document(view: &View, title: &str, head: &Markup, body: &Markup) -> Html<String> {
+fn document(view: &View, title: &str, head: &Html, body: &Html) -> response::Html<String> {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -78,18 +78,18 @@ fn document(view: &View, title: &str, head: &Markup, body: &Markup) -> Html<Stri
     };
     let page = direction::isolated(page.into_string());
     let routes = view.visitor().extensions.get::<Arc<Declared>>();
-    let Some((account, routes)) = view.account().zip(routes) else { return Html(page) };
+    let Some((account, routes)) = view.account().zip(routes) else { return response::Html(page) };
     let page = offers::only_admitted(&page, &view.address, &|method, address| {
         routes.admits(account, method, address)
     });
-    Html(match &account.form_token {
+    response::Html(match &account.form_token {
         Some(token) => forgery::with_token(&page, token),
         None => page,
     })
 }
 
 /// A page for visitors who may not have signed in: it has no navigation, and tells nothing about the server.
-pub(crate) fn plain(view: &View, title: &str, main: &Markup) -> Response {
+pub(crate) fn plain(view: &View, title: &str, main: &Html) -> Response {
     let body = html! {
         body.plain {
             (icons())
@@ -100,7 +100,7 @@ pub(crate) fn plain(view: &View, title: &str, main: &Markup) -> Response {
 }
 
 /// Tells a visitor who can only read what the actions of a namespace's page need.
-fn read_only(view: &View, place: MenuItem) -> Markup {
+fn read_only(view: &View, place: MenuItem) -> Html {
     html! {
         @if place.is_in_namespace() && view.may(READ) && !view.may(WRITE) {
             p.note.soft id="read-only" {
@@ -112,7 +112,7 @@ fn read_only(view: &View, place: MenuItem) -> Markup {
 }
 
 /// Says that the codec server did not decode everything, and why.
-fn undecoded(decoding: &Decoding) -> Markup {
+fn undecoded(decoding: &Decoding) -> Html {
     html! {
         // Always there, so that the script can add and remove the text.
         div id="codec" data-live hidden[decoding.missing == 0] {
@@ -127,7 +127,7 @@ fn undecoded(decoding: &Decoding) -> Markup {
     }
 }
 
-fn top(view: &View) -> Markup {
+fn top(view: &View) -> Html {
     let now = view.when(view.now);
     html! {
         header.top {

@@ -1,6 +1,6 @@
 //! The navigation at the side. It lists the pages of the features that are in use, and has the others under "More".
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     Feature, ListProblemsResponse, ListUsedFeaturesRequest, Problem, Reason,
 };
@@ -137,7 +137,7 @@ impl<'v> Navigation<'v> {
     }
 
     /// On a phone, the button opens the list of pages. A popover needs no script.
-    pub(crate) fn show(&self) -> Markup {
+    pub(crate) fn show(&self) -> Html {
         let problems = self.problems.iter().flat_map(|found| &found.problems);
         let count = problems.filter(|problem| needs_attention(problem)).count();
         let unused = GROUPS.into_iter().flatten().filter(|entry| !self.lists(entry));
@@ -180,7 +180,7 @@ impl<'v> Navigation<'v> {
         self.problems.map(|found| attention(found, place)).unwrap_or_default()
     }
 
-    fn item(&self, entry: &Entry) -> Markup {
+    fn item(&self, entry: &Entry) -> Html {
         let address = match entry.path {
             "" => self.view.link([]),
             path if path.starts_with('/') => path.to_owned(),
@@ -235,7 +235,7 @@ fn attention(found: &ListProblemsResponse, place: MenuItem) -> (i64, &'static st
     }
 }
 
-fn badge(count: i64, what: &str) -> Markup {
+fn badge(count: i64, what: &str) -> Html {
     html! {
         @if count > 0 { span.n.is-warn title={ (number(count)) " " (what) } { (icon("s-stuck")) (number(count)) } }
     }

@@ -91,7 +91,7 @@ impl Store for FaultyStore {
             return Box::pin(async { Err(StoreError::Closed) });
         }
         let failing =
-            self.failing.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1));
+            self.failing.try_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1));
         if failing.is_ok() {
             if self.ambiguous.swap(false, Ordering::SeqCst) {
                 drop(self.inner.commit(batch));
@@ -125,7 +125,7 @@ impl Store for FaultyStore {
             return Box::pin(async { Err(StoreError::Closed) });
         }
         let closed =
-            self.closed.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1));
+            self.closed.try_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1));
         if closed.is_ok() {
             let mut wait = self.refusals_wait.subscribe();
             return Box::pin(async move {

@@ -31,7 +31,7 @@ impl Holder {
         let (id, own) = (database.tables.new_id(), Arc::clone(database));
         renew(database, id, 1).await?;
         let renewal = tokio::spawn(async move {
-            for count in 2.. {
+            for count in 2..u64::MAX {
                 sleep(RENEW_EVERY).await;
                 own.retry(|| renew(&own, id, count)).await;
             }

@@ -14,7 +14,7 @@ use crate::tree::prefixed;
 /// Each step is the cause of the next one, which is on the other member.
 async fn take_turns(members: &[Member; 2], acknowledged: &Cell<u64>, pause: &Cell<Duration>) {
     let mut epochs = [members[0].open(0).await, members[1].open(1).await];
-    for seq in 1.. {
+    for seq in 1..u64::MAX {
         for ((shard, member), epoch) in (0..).zip(members).zip(&mut epochs) {
             while member.store.commit(step(shard, *epoch, seq)).await.is_err() {
                 *epoch = member.open(shard).await;

@@ -277,7 +277,7 @@ async fn exchange(
             () = async { drop(stopping.wait_for(|stopping| *stopping).await) } => return send(socket, Frame::of(Kind::Closing, &())).await,
             frame = receive(socket) => frame.filter(|_| may_work())?,
             Some(frame) = outgoing.recv() => {
-                send(socket, Some(frame).filter(|_| may_work())?).await?;
+                send(socket, may_work().then_some(frame)?).await?;
                 continue;
             }
             () = is_to_move(frontend, connection, ready.as_ref()) => return send(socket, Frame::of(Kind::Closing, &())).await,

@@ -23,10 +23,10 @@ const NAME_MAX: usize = 250;
 const NEAR_MAX: SignedDuration = SignedDuration::from_hours(14 * 24);
 
 // Tags of X.509.
-const DNS_NAME: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber::N2 };
-const URI: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber::N6 };
-const VERSION: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber::N0 };
-const EXTENSIONS: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber::N3 };
+const DNS_NAME: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(2) };
+const URI: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(6) };
+const VERSION: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(0) };
+const EXTENSIONS: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(3) };
 // Positions among the `fields` of a certificate.
 const ISSUER: usize = 2;
 const VALIDITY: usize = 3;

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::danger::ClientCertVerifier;
@@ -236,8 +235,10 @@ impl Files {
         if roots.is_empty() {
             return Err(file.error("has only CAs that have expired"));
         }
-        let builder =
-            WebPkiClientVerifier::builder_with_provider(roots.into(), default_provider().into());
+        let builder = WebPkiClientVerifier::builder_with_provider(
+            roots.into(),
+            tls_trust::crypto_provider().into(),
+        );
         let builder = if requires_certificate { builder } else { builder.allow_unauthenticated() };
         let of_rustls = builder.build().map_err(|error| unusable(&error))?;
         Ok(Arc::new(ClientVerifier {
@@ -252,7 +253,7 @@ impl Files {
         protocol: &[u8],
         verifier: Arc<dyn ClientCertVerifier>,
     ) -> Result<Arc<ServerConfig>, TlsError> {
-        let mut config = ServerConfig::builder_with_provider(default_provider().into())
+        let mut config = ServerConfig::builder_with_provider(tls_trust::crypto_provider().into())
             .with_safe_default_protocol_versions()
             .map_err(|error| self.cert.error(format!("cannot be used: {error}")))?
             .with_client_cert_verifier(verifier)

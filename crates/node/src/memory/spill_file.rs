@@ -1,8 +1,10 @@
 //! A file with ordered entries, which ends with the process. SQLite keeps them, and never syncs.
 
+use std::convert::Infallible;
 use std::fs::OpenOptions;
 use std::path::{Path, PathBuf};
 
+use postcard::{DeserializerError, UnexpectedEnd};
 use rusqlite::{Connection, OptionalExtension as _};
 use store::Volatile;
 use uuid::Uuid;
@@ -21,7 +23,7 @@ pub enum SpillError {
     #[error("the file in {} fails: {cause}", folder.display())]
     File { folder: PathBuf, cause: rusqlite::Error },
     #[error("an entry is damaged: {0}")]
-    Entry(#[from] postcard::Error),
+    Entry(#[from] DeserializerError<UnexpectedEnd, Infallible>),
 }
 
 pub(super) struct SpillFile {

@@ -88,7 +88,7 @@ impl Map {
     }
 
     pub(super) fn put(&mut self, key: Key, value: &impl Serialize) {
-        let encoded = postcard::to_extend(value, Vec::new());
+        let encoded = postcard::to_vec(value);
         let encoded = encoded.unwrap_or_else(|error| unreachable!("no encoding fails: {error}"));
         self.change(key.0, Some(encoded));
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rusqlite::types::{FromSqlError, ToSqlOutput, Value as SqlValue, ValueRef};
+use rusqlite::types::{FromSqlError, ValueRef};
 use uuid::Uuid;
 
 use crate::model::{ExecutionKey, Row};
@@ -82,14 +82,14 @@ pub(super) fn blob(row: &rusqlite::Row<'_>, column: usize) -> rusqlite::Result<B
 }
 
 /// A value of a search attribute, as it is stored.
-pub(super) fn to_sql(value: &Value) -> ToSqlOutput<'_> {
+pub(super) fn to_sql(value: &Value) -> ValueRef<'_> {
     match value {
-        Value::Null => ToSqlOutput::Owned(SqlValue::Null),
-        Value::Bool(value) => ToSqlOutput::from(*value),
-        Value::Int(value) => ToSqlOutput::from(*value),
-        Value::Double(value) => ToSqlOutput::from(*value),
-        Value::Text(value) => ToSqlOutput::from(value.as_str()),
-        Value::Uuid(value) => ToSqlOutput::from(value.as_bytes().as_slice()),
+        Value::Null => ValueRef::Null,
+        Value::Bool(value) => ValueRef::Integer(i64::from(*value)),
+        Value::Int(value) => ValueRef::Integer(*value),
+        Value::Double(value) => ValueRef::Real(*value),
+        Value::Text(value) => ValueRef::Text(value.as_bytes()),
+        Value::Uuid(value) => ValueRef::Blob(value.as_bytes()),
     }
 }
 

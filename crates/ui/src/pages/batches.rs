@@ -12,7 +12,7 @@ use crate::kit::words::{number, span_between, span_text, time};
 use axum::extract::Path;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, DescribeBulkActionRequest, DescribeBulkActionResponse};
 use proto::temporal::api::enums::v1::{BatchOperationState, BatchOperationType, ExecutionType};
 use proto::temporal::api::workflowservice::v1::{
@@ -88,7 +88,7 @@ impl Described {
 }
 
 /// The state. An operation that was stopped counts as failed in the API.
-fn state(state: BatchOperationState) -> Markup {
+fn state(state: BatchOperationState) -> Html {
     match state {
         BatchOperationState::Unspecified | BatchOperationState::Running => {
             condition::shown(Condition::Running)
@@ -181,7 +181,7 @@ async fn list(view: View, values: Values) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::Batches, "Bulk actions", main).show(&view).await)
 }
 
-fn failed(count: i64) -> Markup {
+fn failed(count: i64) -> Html {
     if count > 0 {
         html! { b.c.is-bad { (number(count)) } }
     } else {
@@ -246,7 +246,7 @@ async fn show(view: &View, id: &str, typed: &Typed) -> Result<Response, Failure>
     Ok(Page::new(MenuItem::Batches, tab, main).show(view).await)
 }
 
-fn progress(view: &View, Described { batch: found, bulk }: &Described) -> Markup {
+fn progress(view: &View, Described { batch: found, bulk }: &Described) -> Html {
     let total = found.total_operation_count;
     let processed = found.complete_operation_count + found.failure_operation_count;
     let (started, ended) = (time(found.start_time.as_ref()), time(found.close_time.as_ref()));
@@ -278,7 +278,7 @@ fn progress(view: &View, Described { batch: found, bulk }: &Described) -> Markup
 }
 
 /// The jobs or runs that a bulk action is for, and the first of those that have failed.
-fn bulk_targets(view: &View, bulk: &DescribeBulkActionResponse, failed: i64) -> Markup {
+fn bulk_targets(view: &View, bulk: &DescribeBulkActionResponse, failed: i64) -> Html {
     let action = bulk.action.clone().unwrap_or_default();
     html! {
         section.flow id="targets" data-live {
@@ -302,12 +302,12 @@ fn bulk_targets(view: &View, bulk: &DescribeBulkActionResponse, failed: i64) -> 
     }
 }
 
-fn fact(name: &str, text: &Markup) -> Markup {
+fn fact(name: &str, text: &Html) -> Html {
     html! { div { dt { (name) } dd { (text) } } }
 }
 
 /// What is left to do, and how long it takes at the present speed.
-fn left(view: &View, started: Option<jiff::Timestamp>, processed: i64, total: i64) -> Markup {
+fn left(view: &View, started: Option<jiff::Timestamp>, processed: i64, total: i64) -> Html {
     let left = (total - processed).max(0);
     let elapsed = started.map_or(0.0, |started| view.now.duration_since(started).as_secs_f64());
     let seconds = elapsed / processed.max(1) as f64 * left as f64;
@@ -320,7 +320,7 @@ fn left(view: &View, started: Option<jiff::Timestamp>, processed: i64, total: i6
 }
 
 /// The executions that the operation is for.
-fn targets(view: &View, found: &DescribeBatchOperationResponse) -> Markup {
+fn targets(view: &View, found: &DescribeBatchOperationResponse) -> Html {
     let about_jobs = words(found.operation_type()).1 == "job";
     let list = match about_jobs {
         true => Values::of([("query", &found.query[..])]).after(&view.link(["activities"])),

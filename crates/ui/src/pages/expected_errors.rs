@@ -1,7 +1,7 @@
 //! Errors that are normal business: their list, and the forms that mark one and report it again.
 
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::work_type::Name;
 use proto::steadfast::api::v1::{
     DeleteExpectedErrorRequest, ErrorKey, ExpectedError, ListExpectedErrorsRequest,
@@ -51,7 +51,7 @@ async fn list(view: View) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::Overview, TITLE, main).show(&view).await)
 }
 
-fn row(view: &View, entry: &ExpectedError) -> Markup {
+fn row(view: &View, entry: &ExpectedError) -> Html {
     let key = entry.key.clone().unwrap_or_default();
     html! {
         tr {
@@ -90,7 +90,7 @@ async fn form(view: View, typed: Typed) -> Result<Response, Failure> {
 }
 
 /// The mark covers all errors that the overview shows as one, so the visitor must know what that leaves out.
-fn scope(work: &Name, error: &str) -> Markup {
+fn scope(work: &Name, error: &str) -> Html {
     html! {
         @if error.contains('#') { p.note.is-warn { code { "#" } " matches any id, address or number with four or more digits." } }
         @if error.contains('…') { p.note.is-warn { "This error is shortened. The mark covers every error that begins like it." } }

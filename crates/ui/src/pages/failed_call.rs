@@ -13,7 +13,7 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{DescribeServerRequest, DescribeServerResponse};
 use proto::temporal::api::workflowservice::v1::{DescribeNamespaceRequest, ListNamespacesRequest};
 use runbooks::Runbook;
@@ -174,7 +174,7 @@ async fn no_namespace(view: &View) -> Option<Page> {
 }
 
 /// What the server says about its store.
-fn state(view: &View, server: &DescribeServerResponse) -> Markup {
+fn state(view: &View, server: &DescribeServerResponse) -> Html {
     let bytes = |count: i64| size(count.unsigned_abs());
     html! {
         @if !server.fault.is_empty() {
@@ -214,7 +214,7 @@ pub(crate) async fn not_found(
     (StatusCode::NOT_FOUND, page.show(view).await).into_response()
 }
 
-fn missing(what: &str, id: &str, similar: &[(String, String)]) -> Markup {
+fn missing(what: &str, id: &str, similar: &[(String, String)]) -> Html {
     html! {
         div.none {
             b { "No " (what) " " span.id { (id) } }

@@ -8,7 +8,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{number, span, span_text};
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::limit_rule::Subject;
 use proto::steadfast::api::v1::{
     DeleteLimitRuleRequest, LimitRule, ListLimitRulesRequest, SetLimitRuleRequest,
@@ -44,7 +44,7 @@ async fn page(view: View) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::LimitRules, "Limits per key", main).show(&view).await)
 }
 
-fn row(path: &str, rule: &LimitRule) -> Markup {
+fn row(path: &str, rule: &LimitRule) -> Html {
     let address = |verb| Values::of([("name", &*rule.name)]).after(&format!("{path}/{verb}"));
     html! {
         tr {

@@ -10,7 +10,7 @@ use crate::kit::listing::{from_hex, next_page};
 use crate::kit::view::{View, segment};
 use crate::kit::words::time;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::nexus::v1::endpoint_target::{External, Variant, Worker};
 use proto::temporal::api::nexus::v1::{Endpoint, EndpointSpec, EndpointTarget};
 use proto::temporal::api::operatorservice::v1::{
@@ -82,7 +82,7 @@ async fn list(view: View, typed: Typed) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::NexusEndpoints, "Nexus endpoints", main).show(&view).await)
 }
 
-fn target(spec: &EndpointSpec) -> Markup {
+fn target(spec: &EndpointSpec) -> Html {
     let target = spec.target.as_ref().and_then(|target| target.variant.as_ref());
     html! {
         @match target {

@@ -11,7 +11,7 @@ use crate::kit::component::{icon, level_icon, runbook};
 use crate::kit::view::View;
 use crate::kit::words::{counted, size, span, span_text, time};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     ClusterEvent, ClusterEventKind as Kind, ClusterNode, ClusterProblem, DescribeClusterRequest,
     DescribeClusterResponse, Level, Replication,
@@ -60,7 +60,7 @@ async fn show(view: View) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::Nodes, title, main).show(&view).await)
 }
 
-fn health(view: &View, cluster: &DescribeClusterResponse) -> Markup {
+fn health(view: &View, cluster: &DescribeClusterResponse) -> Html {
     let worst = cluster.problems.first();
     let (class, shape) = match worst {
         Some(worst) if worst.is_critical => ("is-bad", "s-bad"),
@@ -97,7 +97,7 @@ fn health(view: &View, cluster: &DescribeClusterResponse) -> Markup {
     }
 }
 
-fn problem(view: &View, problem: &ClusterProblem) -> Markup {
+fn problem(view: &View, problem: &ClusterProblem) -> Html {
     html! {
         b { (problem.summary) } " "
         @if let Some(since) = time(problem.since.as_ref()) { "First seen " (at(view.when(since))) ". " }
@@ -110,7 +110,7 @@ fn at(when: String) -> String {
     if when.contains(' ') { when } else { format!("at {when}") }
 }
 
-fn all_is_well(cluster: &DescribeClusterResponse) -> Markup {
+fn all_is_well(cluster: &DescribeClusterResponse) -> Html {
     let staying = cluster.nodes.iter().filter(|node| !node.is_leaving && !node.address.is_empty());
     html! {
         @match staying.count() {
@@ -130,7 +130,7 @@ fn all_is_well(cluster: &DescribeClusterResponse) -> Markup {
     }
 }
 
-fn nodes(view: &View, cluster: &DescribeClusterResponse) -> Markup {
+fn nodes(view: &View, cluster: &DescribeClusterResponse) -> Html {
     html! {
         table.cards {
             thead {
@@ -153,7 +153,7 @@ fn nodes(view: &View, cluster: &DescribeClusterResponse) -> Markup {
     }
 }
 
-fn row(view: &View, node: &ClusterNode, is_cluster: bool) -> Markup {
+fn row(view: &View, node: &ClusterNode, is_cluster: bool) -> Html {
     let commit = |wire: Option<proto::Duration>| html! { @if wire.is_some() { (short(span(wire.as_ref()))) } };
     html! {
         tr {
@@ -188,7 +188,7 @@ fn row(view: &View, node: &ClusterNode, is_cluster: bool) -> Markup {
     }
 }
 
-fn state(class: &str, shape: &str, word: &str) -> Markup {
+fn state(class: &str, shape: &str, word: &str) -> Html {
     html! { span class={ "st " (class) } { (icon(shape)) (word) } }
 }
 
@@ -200,7 +200,7 @@ fn short(span: Duration) -> String {
     }
 }
 
-fn shards(numbers: &[u32]) -> Markup {
+fn shards(numbers: &[u32]) -> Html {
     html! { (numbers.len()) @if !numbers.is_empty() { " " span.soft { "(" (ranges(numbers)) ")" } } }
 }
 
@@ -213,7 +213,7 @@ fn ranges(numbers: &[u32]) -> String {
     Vec::from_iter(ranges).join(", ")
 }
 
-fn standbys(replication: &Replication) -> Markup {
+fn standbys(replication: &Replication) -> Html {
     let Replication { synchronous_count, standbys, idle_slots } = replication;
     html! {
         p {
@@ -255,7 +255,7 @@ fn standbys(replication: &Replication) -> Markup {
     }
 }
 
-fn events(view: &View, cluster: &DescribeClusterResponse) -> Markup {
+fn events(view: &View, cluster: &DescribeClusterResponse) -> Html {
     let events = folded(&cluster.events);
     html! {
         @if !cluster.database_error.is_empty() { p.soft { "Events may be missing: " (cluster.database_error) "." } }
@@ -268,7 +268,7 @@ fn events(view: &View, cluster: &DescribeClusterResponse) -> Markup {
     }
 }
 
-fn sentence(event: &ClusterEvent) -> Markup {
+fn sentence(event: &ClusterEvent) -> Html {
     let [node, other] = [&event.node, &event.other_node].map(|name| html! { span.id { (name) } });
     let shards = counted(event.shard_count.into(), "shard");
     html! {

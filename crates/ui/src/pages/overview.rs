@@ -16,7 +16,7 @@ use crate::kit::words::{counted, number, span, span_text, time};
 use axum::response::Response;
 use futures_util::future::join4;
 use jiff::{SignedDuration, Timestamp};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     GetStatisticsRequest, GetStatisticsResponse, ListProblemsResponse, ListTaskQueuesRequest,
     StatisticsPoint, WorkflowTypeStatistics,
@@ -144,7 +144,7 @@ fn tiles(
     has_workflows: bool,
     others: &OtherKinds,
     points: &[StatisticsPoint],
-) -> Markup {
+) -> Html {
     let counts = [(found.running_count, "running"), (found.stuck_count, "stuck")];
     let workflows = has_workflows.then_some(Tile { kind: Kind::Workflows, counts });
     let points = Series::hours(points, view.now, SignedDuration::ZERO);
@@ -251,7 +251,7 @@ fn charts(
     statistics: &GetStatisticsResponse,
     stuck_now: i64,
     event: Option<&Event>,
-) -> Markup {
+) -> Html {
     let of_workflows = |it: &StatisticsPoint| {
         it.started_count + it.completed_count + it.failed_count + it.stuck_count > 0
             || it.wait_p99.is_some()
@@ -318,7 +318,7 @@ fn workflow_word(count: i64) -> &'static str {
 }
 
 /// Types with stuck workflows come first, then those with the most.
-fn types(view: &View, mut types: Vec<WorkflowTypeStatistics>) -> Markup {
+fn types(view: &View, mut types: Vec<WorkflowTypeStatistics>) -> Html {
     types.sort_by_key(|kind| {
         std::cmp::Reverse((kind.stuck_count, kind.running_count, kind.closed_count))
     });
@@ -360,7 +360,7 @@ fn types(view: &View, mut types: Vec<WorkflowTypeStatistics>) -> Markup {
     }
 }
 
-fn waits(view: &View, queues: &[Queue]) -> Markup {
+fn waits(view: &View, queues: &[Queue]) -> Html {
     html! {
         table {
             thead { tr { th { "Queue" } th.r { "Backlog" } th.r { "Oldest" } th.r { "Workers" } } }

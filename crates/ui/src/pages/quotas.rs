@@ -8,7 +8,7 @@ use crate::kit::component::{none, runbook};
 use crate::kit::view::{View, encoded};
 use crate::kit::words::{number, time};
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ListQuotasRequest, Quota, QuotaStatus, SetQuotaRequest};
 use runbooks::Runbook;
 
@@ -115,7 +115,7 @@ async fn list(view: View) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::Quotas, title, main).show(view).await)
 }
 
-fn section(view: &View, kind: Kind, all: &[QuotaStatus]) -> Markup {
+fn section(view: &View, kind: Kind, all: &[QuotaStatus]) -> Html {
     let rows: Vec<_> = all.iter().filter(|status| !kind.name(status).is_empty()).collect();
     let first_name = if kind == Kind::Namespace { &*view.namespace } else { "" };
     html! {
@@ -143,7 +143,7 @@ fn section(view: &View, kind: Kind, all: &[QuotaStatus]) -> Markup {
     }
 }
 
-fn row(view: &View, kind: Kind, status: &QuotaStatus) -> Markup {
+fn row(view: &View, kind: Kind, status: &QuotaStatus) -> Html {
     let name = kind.name(status);
     html! {
         tr {
@@ -173,7 +173,7 @@ fn row(view: &View, kind: Kind, status: &QuotaStatus) -> Markup {
     }
 }
 
-fn usage(used: Option<f64>, max: f64) -> Markup {
+fn usage(used: Option<f64>, max: f64) -> Html {
     let text = |value: f64| {
         if value >= 100.0 { number(value.round() as i64) } else { value.to_string() }
     };

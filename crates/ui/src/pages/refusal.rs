@@ -8,7 +8,7 @@ use crate::kit::component::{coloured_icon, icon};
 use crate::kit::view::{View, namespace_of};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::sign_in;
 use crate::frame::{MenuItem, Page};
@@ -42,8 +42,8 @@ pub(super) fn by_server(
 fn page(
     view: &View,
     account: &Account,
-    sentence: &Markup,
-    evidence: Option<&Markup>,
+    sentence: &Html,
+    evidence: Option<&Html>,
     place: MenuItem,
 ) -> Page {
     let main = html! {

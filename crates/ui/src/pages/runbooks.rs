@@ -4,7 +4,7 @@ use crate::kit::account::Need;
 use crate::kit::component::code_block;
 use crate::kit::view::View;
 use axum::response::Response;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use pulldown_cmark::{Alignment, Event, Options, Parser, Tag, TagEnd};
 use runbooks::{Runbook, WHY_IS_IT_STUCK, title};
 
@@ -43,10 +43,10 @@ async fn show(view: View, folder: &'static str, markdown: &'static str) -> Respo
 }
 
 /// Markdown as HTML. `folder` is where its file is in the source, for relative links.
-fn rendered(folder: &str, markdown: &str) -> Markup {
+fn rendered(folder: &str, markdown: &str) -> Html {
     let mut parser = Parser::new_ext(markdown, Options::ENABLE_TABLES);
     let mut events = Vec::new();
-    let raw = |markup: Markup| Event::Html(markup.into_string().into());
+    let raw = |markup: Html| Event::Html(markup.into_string().into());
     while let Some(event) = parser.next() {
         let mut until = |end: TagEnd| {
             parser.by_ref().take_while(|it| *it != Event::End(end)).collect::<Vec<_>>()
@@ -76,7 +76,7 @@ fn rendered(folder: &str, markdown: &str) -> Markup {
     }
     let mut page = String::new();
     pulldown_cmark::html::push_html(&mut page, events.into_iter());
-    PreEscaped(page)
+    Html::from_already_escaped(page)
 }
 
 fn plain(events: &[Event<'_>]) -> String {
@@ -95,7 +95,7 @@ fn anchor(heading: &str) -> String {
 }
 
 /// A link, or the name of the file if the server does not have it.
-fn link(folder: &str, target: &str, text: &str) -> Markup {
+fn link(folder: &str, target: &str, text: &str) -> Html {
     if target.starts_with("https://") || target.starts_with('#') {
         return html! { a href=(target) { (text) } };
     }

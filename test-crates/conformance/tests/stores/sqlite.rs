@@ -618,9 +618,7 @@ fn the_default_list_reads_off_an_index() {
 fn write_series(folder: &Folder, entries: &[AuditEntry]) {
     let (last, others) = entries.split_last().unwrap();
     wait(folder.open().audit_append(vec![last.clone()])).unwrap();
-    let encoded = |it: &AuditEntry| {
-        postcard::to_extend(&(last.time - it.time, &it.subject), Vec::new()).unwrap()
-    };
+    let encoded = |it: &AuditEntry| postcard::to_vec(&(last.time - it.time, &it.subject)).unwrap();
     let row = (last.time, Vec::from_iter(others.iter().flat_map(encoded)));
     Connection::open(folder.file())
         .unwrap()

@@ -25,7 +25,7 @@ impl Workload {
     pub(crate) async fn probe(self: Arc<Self>, site: &'static str, probes: Shared<Vec<Probe>>) {
         self.start_worker(&self.workflows);
         let mut clients = JoinSet::new();
-        for number in 0_u64.. {
+        for number in 0..u64::MAX {
             let (sdk, probes, id) =
                 (self.client(NAMESPACE), probes.clone(), format!("{site}-{number}"));
             clients.spawn(async move {

@@ -253,11 +253,9 @@ fn decide(id: &str, events: &[HistoryEvent]) -> Vec<Command> {
 fn large(id: &str, place: usize) -> Payloads {
     let mut random = Random::named(0, id);
     let mut bytes = vec![0; SHARED_BYTES + place * ADDED_BYTES];
-    for word in bytes.chunks_exact_mut(8) {
+    for word in bytes.as_chunks_mut().0 {
         // Letters, so that they compress.
-        word.copy_from_slice(
-            &(random.draw() & 0x0f0f_0f0f_0f0f_0f0f | 0x6060_6060_6060_6060).to_le_bytes(),
-        );
+        *word = (random.draw() & 0x0f0f_0f0f_0f0f_0f0f | 0x6060_6060_6060_6060).to_le_bytes();
     }
     let (head, tail) = bytes.split_at(SHARED_BYTES / 2);
     payload::of_bytes([head, &vec![b'#'; place], tail].concat().into())

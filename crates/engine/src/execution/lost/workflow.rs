@@ -52,7 +52,7 @@ impl WorkflowReader {
         if let Some(copied_to) = self.copied_to {
             // The reset's own step follows the copies, and has the signals that it applies again.
             let has_ended = events.last().is_some_and(|event| event.event_id > copied_to);
-            self.copied_to = Some(copied_to).filter(|_| !has_ended);
+            self.copied_to = (!has_ended).then_some(copied_to);
         } else {
             let is_new = |index: &usize| !flushed.iter().any(|range| range.contains(index));
             for (_, event) in events.into_iter().enumerate().filter(|(index, _)| is_new(index)) {

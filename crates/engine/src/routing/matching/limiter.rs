@@ -206,10 +206,6 @@ impl RateLimit {
     }
 
     fn change(&self, to: impl Fn(i64) -> i64) {
-        // `fetch_update` fails only if the closure returns `None`.
-        let _ =
-            self.numbers
-                .ready_ns
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |ready_ns| Some(to(ready_ns)));
+        self.numbers.ready_ns.update(Ordering::Relaxed, Ordering::Relaxed, to);
     }
 }

@@ -240,6 +240,10 @@ impl OutsideCalls {
     /// # Errors
     /// The call has panicked, or the node stops without a lease. This is a failed attempt like any other: the execution asks
     /// for the call again after a pause, as long as it wants an answer.
+    #[expect(
+        clippy::result_large_err,
+        reason = "a call over the network costs far more than the copy"
+    )]
     async fn make<A>(
         &self,
         destination: &Destination,

@@ -13,6 +13,7 @@
 //!
 //! A generation ends before the first entry that has another generation or a wrong checksum.
 
+use std::convert::Infallible;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Write as _};
 use std::ops::Range;
@@ -22,6 +23,7 @@ use platform::FileId;
 use platform::file_system::id;
 use platform::files::{sync_data, sync_file, write_at};
 use platform::permissions::create_like;
+use postcard::{DeserializerError, UnexpectedEnd};
 
 use super::super::open::beside;
 use crate::model::Batch;
@@ -35,6 +37,14 @@ const RESERVE: usize = 1 << 20;
 const HEADER: usize = 16;
 /// The version of the encoding. A server must read the formats of all earlier ones: an upgrade may follow a crash.
 const FORMAT: u8 = 1;
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum DecodeError {
+    #[error("an entry has an unknown format")]
+    Format,
+    #[error(transparent)]
+    Batch(#[from] DeserializerError<UnexpectedEnd, Infallible>),
+}
 
 pub(super) fn path_of(database: &Path) -> PathBuf {
     beside(database, "-redo")
@@ -73,7 +83,7 @@ impl RedoFile {
 
     /// Encodes the next entry. Returns whether the segment has room for it.
     pub(super) fn prepare<'a>(&mut self, batches: impl Iterator<Item = &'a Batch>) -> bool {
-        let fits = encode(batches, self.generation, &mut self.entry).is_ok()
+        let fits = encode(batches, self.generation, &mut self.entry).is_some()
             && self.end + self.entry.len() <= SEGMENT;
         if !fits {
             // With large memos, it can be far larger than a segment.
@@ -135,25 +145,25 @@ pub(super) fn remove(database: &Path) -> io::Result<()> {
     }
 }
 
+/// Returns `None` if the batches cannot be one entry.
 fn encode<'a>(
     batches: impl Iterator<Item = &'a Batch>,
     generation: i64,
     entry: &mut Vec<u8>,
-) -> postcard::Result<()> {
+) -> Option<()> {
     entry.clear();
     entry.resize(HEADER, 0);
     entry.push(FORMAT);
     for batch in batches {
-        *entry = postcard::to_extend(batch, std::mem::take(entry))?;
+        postcard::to_extend(batch, entry).ok()?;
     }
-    let length = u32::try_from(entry.len() - HEADER);
-    let length = length.map_err(|_| postcard::Error::SerializeBufferFull)?;
+    let length = u32::try_from(entry.len() - HEADER).ok()?;
     entry[4..8].copy_from_slice(&length.to_le_bytes());
     entry[8..HEADER].copy_from_slice(&generation.to_le_bytes());
     let checksum = crc32fast::hash(&entry[4..]);
     entry[..4].copy_from_slice(&checksum.to_le_bytes());
     entry.resize(entry.len().next_multiple_of(BLOCK), 0);
-    Ok(())
+    Some(())
 }
 
 /// The bodies of a generation's entries, each with the place where the next entry would begin.
@@ -170,11 +180,10 @@ fn entries(content: &[u8], generation: i64) -> impl Iterator<Item = (&[u8], usiz
 ///
 /// # Errors
 /// For an entry that is complete, but in a format that this program does not know.
-pub(super) fn decode(content: &[u8], generation: i64) -> postcard::Result<Vec<Batch>> {
+pub(super) fn decode(content: &[u8], generation: i64) -> Result<Vec<Batch>, DecodeError> {
     let mut batches = Vec::new();
     for (body, _) in entries(content, generation) {
-        let mut rest =
-            body.strip_prefix(&[FORMAT]).ok_or(postcard::Error::DeserializeBadEncoding)?;
+        let mut rest = body.strip_prefix(&[FORMAT]).ok_or(DecodeError::Format)?;
         while !rest.is_empty() {
             let batch;
             (batch, rest) = postcard::take_from_bytes(rest)?;

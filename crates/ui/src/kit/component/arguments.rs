@@ -1,6 +1,6 @@
 //! The arguments of workflows, activities and messages in forms: JSON, sent exactly as it is written.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::common::v1::{Payload, Payloads};
 
 use super::failed_call::full_stop;
@@ -40,7 +40,7 @@ impl Typed {
 
     /// One field for each argument, and a button that asks for one more with the value `more`. Until somebody has typed
     /// something, the fields show the arguments of `source`, which are decoded.
-    pub(crate) fn arguments(&self, source: &[Payload]) -> Markup {
+    pub(crate) fn arguments(&self, source: &[Payload]) -> Html {
         let is_typed = self.has(NAME);
         let mut texts =
             if is_typed { self.texts() } else { source.iter().enumerate().map(text).collect() };

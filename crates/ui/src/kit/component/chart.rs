@@ -1,6 +1,6 @@
 //! Small charts, drawn by the server. The number in words stands beside each of them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{coloured_icon, icon};
 
@@ -24,7 +24,7 @@ pub(crate) struct Event {
 }
 
 /// Lines over time, on one scale. `label` says in words what they show.
-pub(crate) fn line(label: &str, lines: &[Line<'_>], event: Option<&Event>) -> Markup {
+pub(crate) fn line(label: &str, lines: &[Line<'_>], event: Option<&Event>) -> Html {
     let most = most(lines.iter().flat_map(|line| line.values));
     html! {
         svg viewBox="0 0 100 40" preserveAspectRatio="none" role="img" aria-label=(label) {
@@ -38,7 +38,7 @@ pub(crate) fn line(label: &str, lines: &[Line<'_>], event: Option<&Event>) -> Ma
 }
 
 /// Counts over time, in the colour of a state.
-pub(crate) fn bars(label: &str, class: &str, values: &[f64], event: Option<&Event>) -> Markup {
+pub(crate) fn bars(label: &str, class: &str, values: &[f64], event: Option<&Event>) -> Html {
     let most = most(values);
     let step = WIDTH / values.len().max(1) as f64;
     html! {
@@ -54,7 +54,7 @@ pub(crate) fn bars(label: &str, class: &str, values: &[f64], event: Option<&Even
 }
 
 /// One bar for each value, with its own class. The bars take the last of `places` places, and even the smallest can be seen.
-pub(crate) fn single_bars(label: &str, values: &[(&str, f64)], places: usize) -> Markup {
+pub(crate) fn single_bars(label: &str, values: &[(&str, f64)], places: usize) -> Html {
     const SMALLEST: f64 = 5.0;
     let most = most(values.iter().map(|(_, value)| value));
     let places = places.max(values.len());
@@ -83,7 +83,7 @@ impl Column {
 }
 
 /// Bars over time, on one scale. Each column has its text as a tooltip.
-pub(crate) fn columns(label: &str, columns: &[Column]) -> Markup {
+pub(crate) fn columns(label: &str, columns: &[Column]) -> Html {
     const SMALLEST: f64 = 1.0;
     let most = most(columns.iter().flat_map(|it| &it.bars).map(|(_, value)| value));
     html! {
@@ -104,7 +104,7 @@ pub(crate) fn columns(label: &str, columns: &[Column]) -> Markup {
 }
 
 /// The texts below a chart: the time at its begin, an event, and now.
-pub(crate) fn axis(begin: &str, event: Option<&Event>) -> Markup {
+pub(crate) fn axis(begin: &str, event: Option<&Event>) -> Html {
     /// The texts at the ends need this much, in percent.
     const END: f64 = 10.0;
     html! {
@@ -119,7 +119,7 @@ pub(crate) fn axis(begin: &str, event: Option<&Event>) -> Markup {
     }
 }
 
-fn mark(event: Option<&Event>) -> Markup {
+fn mark(event: Option<&Event>) -> Html {
     html! {
         @if let Some(event) = event {
             @let x = short(event.place * WIDTH);
@@ -129,7 +129,7 @@ fn mark(event: Option<&Event>) -> Markup {
 }
 
 /// A part of a whole, such as the busy slots of a worker.
-pub(crate) fn bar(part: f64, whole: f64) -> Markup {
+pub(crate) fn bar(part: f64, whole: f64) -> Html {
     let percent = if whole > 0.0 { (part / whole * 100.0).clamp(0.0, 100.0) } else { 0.0 };
     html! {
         svg.bar role="img" aria-label={ (short(part)) " of " (short(whole)) } {
@@ -138,7 +138,7 @@ pub(crate) fn bar(part: f64, whole: f64) -> Markup {
     }
 }
 
-fn ground() -> Markup {
+fn ground() -> Html {
     html! { line x1="0" x2="100" y1="40" y2="40" vector-effect="non-scaling-stroke" {} }
 }
 
@@ -172,12 +172,12 @@ pub(crate) fn percent(value: f64) -> String {
 }
 
 /// A number of things that need attention, in a table.
-pub(crate) fn warning(title: &str, text: &str) -> Markup {
+pub(crate) fn warning(title: &str, text: &str) -> Html {
     html! { b.c.is-warn.nw title=(title) { (icon("s-stuck")) (text) } }
 }
 
 /// A word after a green icon.
-pub(crate) fn fine(text: &str) -> Markup {
+pub(crate) fn fine(text: &str) -> Html {
     html! { (coloured_icon("s-ok", "is-ok")) " " (text) }
 }
 

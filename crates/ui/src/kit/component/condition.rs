@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use proto::steadfast::api::v1::{Condition, SummarizeWorkflowsRequest};
 use proto::temporal::api::common::v1::WorkflowExecution;
 
@@ -33,12 +33,12 @@ pub(crate) fn style(condition: Condition) -> Style {
 }
 
 /// A state: a shape and a word.
-pub(crate) fn st(style: &Style, word: impl Render) -> Markup {
+pub(crate) fn st(style: &Style, word: impl ToHtml) -> Html {
     html! { span class={ "st " (style.class) } { (icon(style.icon)) (word) } }
 }
 
 /// A condition with its own word.
-pub(crate) fn shown(condition: Condition) -> Markup {
+pub(crate) fn shown(condition: Condition) -> Html {
     let style = style(condition);
     st(&style, style.word)
 }

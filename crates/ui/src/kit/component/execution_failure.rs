@@ -1,6 +1,6 @@
 //! Failures of executions, as workers report them: what went wrong, and what caused it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::enums::v1::{RetryState, TimeoutType};
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
@@ -55,11 +55,11 @@ pub(crate) fn message(failure: &Failure) -> &str {
 }
 
 /// Its type and its message.
-pub(crate) fn title(failure: &Failure) -> Markup {
+pub(crate) fn title(failure: &Failure) -> Html {
     html! { b.c.is-bad { (shown(&kind(failure), MESSAGE_MAX)) } " " (shown(&failure.message, MESSAGE_MAX)) }
 }
 
-pub(crate) fn stack_trace(failure: &Failure) -> Markup {
+pub(crate) fn stack_trace(failure: &Failure) -> Html {
     html! {
         @if !failure.stack_trace.is_empty() {
             details { summary.soft { "Stack trace" } pre tabindex="0" { (cut(&failure.stack_trace, STACK_TRACE_MAX)) } }
@@ -91,7 +91,7 @@ fn retry_note(state: RetryState) -> Option<&'static str> {
 }
 
 /// A failure and its causes, each below what it caused.
-pub(crate) fn causes(failure: &Failure, depth: usize) -> Markup {
+pub(crate) fn causes(failure: &Failure, depth: usize) -> Html {
     html! {
         li {
             (coloured_icon("s-bad", "is-bad")) " " (title(failure))

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use axum::http::header::HOST;
 use axum::http::uri::Authority;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::DescribeServerRequest;
 
 use super::{code_block, none};
@@ -54,7 +54,7 @@ impl FirstSteps {
     }
 
     /// The box of an empty page.
-    pub(crate) fn shown(&self, title: &str, template: Template) -> Markup {
+    pub(crate) fn shown(&self, title: &str, template: Template) -> Html {
         let (grpc, http) = (&self.grpc, format!("http://{}", self.http));
         let how = html! {
             p {

@@ -7,7 +7,7 @@ use axum::extract::{self, FromRequest};
 use axum::http::Method;
 use axum::response::{IntoResponse as _, Response};
 use jiff::Timestamp;
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use proto::Request;
 use text::typed::{self, Mistake};
 use uuid::Uuid;
@@ -28,7 +28,7 @@ pub(crate) fn request_id(typed: &Values) -> String {
 }
 
 /// The hidden field with the request id.
-pub(crate) fn once(typed: &Values) -> Markup {
+pub(crate) fn once(typed: &Values) -> Html {
     html! { input type="hidden" name="request" value=(request_id(typed)); }
 }
 
@@ -192,7 +192,7 @@ impl Typed {
     }
 
     /// What is wrong with the whole form. It stands above the fields.
-    pub(crate) fn problem(&self) -> Markup {
+    pub(crate) fn problem(&self) -> Html {
         html! {
             @if let Some(error) = self.error("") {
                 p.note.is-bad role="alert" {
@@ -204,7 +204,7 @@ impl Typed {
     }
 
     /// A field of one line.
-    pub(crate) fn text(&self, name: &str, label: impl Render, help: impl Render) -> Markup {
+    pub(crate) fn text(&self, name: &str, label: impl ToHtml, help: impl ToHtml) -> Html {
         self.line(name, label, help, None, false)
     }
 
@@ -212,26 +212,26 @@ impl Typed {
     pub(crate) fn suggested(
         &self,
         name: &str,
-        label: impl Render,
+        label: impl ToHtml,
         list: &str,
-        help: impl Render,
-    ) -> Markup {
+        help: impl ToHtml,
+    ) -> Html {
         self.line(name, label, help, Some(list), false)
     }
 
     /// A short field for a number.
-    pub(crate) fn digits(&self, name: &str, label: impl Render, help: impl Render) -> Markup {
+    pub(crate) fn digits(&self, name: &str, label: impl ToHtml, help: impl ToHtml) -> Html {
         self.line(name, label, help, None, true)
     }
 
     fn line(
         &self,
         name: &str,
-        label: impl Render,
-        help: impl Render,
+        label: impl ToHtml,
+        help: impl ToHtml,
         list: Option<&str>,
         digits: bool,
-    ) -> Markup {
+    ) -> Html {
         self.control(name, label, help, |invalid, described| {
             html! {
                 input id=(name) name=(name) value=(self.raw(name)) autocomplete="off" list=[list]
@@ -242,7 +242,7 @@ impl Typed {
     }
 
     /// A field for a password or a key. It never shows again what was typed. `purpose` is for password managers.
-    pub(crate) fn secret(&self, name: &str, label: &str, purpose: &str, help: &str) -> Markup {
+    pub(crate) fn secret(&self, name: &str, label: &str, purpose: &str, help: &str) -> Html {
         self.control(name, label, help, |invalid, described| {
             html! {
                 input id=(name) name=(name) type="password" autocomplete=(purpose)
@@ -263,7 +263,7 @@ impl Typed {
     }
 
     /// The fields of [`Typed::new_password`].
-    pub(crate) fn new_password_fields(&self) -> Markup {
+    pub(crate) fn new_password_fields(&self) -> Html {
         html! {
             (self.secret("password", "New password", "new-password", "Several words make a good one."))
             (self.secret("repeat", "Repeat the new password", "new-password", ""))
@@ -271,7 +271,7 @@ impl Typed {
     }
 
     /// A field for a date and a time in the visitor's zone.
-    pub(crate) fn moment(&self, name: &str, label: &str, help: impl Render) -> Markup {
+    pub(crate) fn moment(&self, name: &str, label: &str, help: impl ToHtml) -> Html {
         self.control(name, label, help, |invalid, described| {
             html! {
                 input id=(name) name=(name) type="datetime-local" step="1" value=(self.raw(name))
@@ -281,7 +281,7 @@ impl Typed {
     }
 
     /// A field with several lines.
-    pub(crate) fn area(&self, name: &str, label: &str, rows: usize, help: impl Render) -> Markup {
+    pub(crate) fn area(&self, name: &str, label: &str, rows: usize, help: impl ToHtml) -> Html {
         self.lines(name, name, label, rows, self.raw(name), help)
     }
 
@@ -293,8 +293,8 @@ impl Typed {
         label: &str,
         rows: usize,
         text: &str,
-        help: impl Render,
-    ) -> Markup {
+        help: impl ToHtml,
+    ) -> Html {
         self.control(id, label, help, |invalid, described| {
             html! {
                 // Browsers leave out the first line break, so there is one more.
@@ -310,8 +310,8 @@ impl Typed {
         name: &str,
         label: &str,
         options: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
-        help: impl Render,
-    ) -> Markup {
+        help: impl ToHtml,
+    ) -> Html {
         self.control(name, label, help, |invalid, described| {
             html! {
                 select id=(name) name=(name) aria-invalid=[invalid] aria-describedby=[described] {
@@ -325,7 +325,7 @@ impl Typed {
     }
 
     /// Something that is either chosen or not.
-    pub(crate) fn tick(&self, name: &str, label: &str, help: &str) -> Markup {
+    pub(crate) fn tick(&self, name: &str, label: &str, help: &str) -> Html {
         html! {
             label.opt {
                 input type="checkbox" name=(name) value="on" checked[self.has(name)];
@@ -336,32 +336,32 @@ impl Typed {
     }
 
     /// Values that the form keeps without showing them.
-    pub(crate) fn hidden(&self, names: &[&str]) -> Markup {
+    pub(crate) fn hidden(&self, names: &[&str]) -> Html {
         hidden(names.iter().flat_map(|name| self.all(name).map(move |value| (*name, value))))
     }
 
     fn control(
         &self,
         name: &str,
-        label: impl Render,
-        help: impl Render,
-        control: impl FnOnce(Option<&str>, Option<String>) -> Markup,
-    ) -> Markup {
+        label: impl ToHtml,
+        help: impl ToHtml,
+        control: impl FnOnce(Option<&str>, Option<String>) -> Html,
+    ) -> Html {
         let error = self.error(name);
         let described = error.map(|_| format!("{name}-error"));
-        let help = help.render();
+        let help = help.to_html();
         html! {
             div.field {
                 label for=(name) { (label) }
                 (control(error.map(|_| "true"), described.clone()))
                 @if let Some(error) = error { small.err id=[described] { (error) } }
-                @if !help.0.is_empty() { small { (help) } }
+                @if !super::is_empty(&help) { small { (help) } }
             }
         }
     }
 }
 
-pub(crate) fn hidden<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Markup {
+pub(crate) fn hidden<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Html {
     html! { @for (name, value) in pairs { input type="hidden" name=(name) value=(value); } }
 }
 
@@ -394,7 +394,7 @@ pub(crate) fn time_field(view: &View, time: Option<Timestamp>) -> String {
 }
 
 /// The buttons of a form: what it does, and a way back.
-pub(crate) fn buttons(class: &str, action: &str, back: &str) -> Markup {
+pub(crate) fn buttons(class: &str, action: &str, back: &str) -> Html {
     html! {
         p.row {
             button class={ "btn go " (class) } { (action) }

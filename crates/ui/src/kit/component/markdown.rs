@@ -1,6 +1,6 @@
 //! The summary and the details that code gives to a run. Temporal's API defines them as Markdown without HTML and images.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::sdk::v1::UserMetadata;
 use pulldown_cmark::{Alignment, Event, Options, Parser, Tag, TagEnd};
@@ -15,7 +15,7 @@ fn text_of(payload: Option<&Payload>) -> Option<String> {
     payload.and_then(payload::string).filter(|text| !text.trim().is_empty())
 }
 
-pub(crate) fn summary(metadata: Option<&UserMetadata>) -> Markup {
+pub(crate) fn summary(metadata: Option<&UserMetadata>) -> Html {
     html! {
         @if let Some(summary) = text_of(metadata.and_then(|it| it.summary.as_ref())) {
             div.summary id="summary" { (shown(&text::cut(&summary, SUMMARY_MAX))) }
@@ -23,7 +23,7 @@ pub(crate) fn summary(metadata: Option<&UserMetadata>) -> Markup {
     }
 }
 
-pub(crate) fn details(metadata: Option<&UserMetadata>) -> Markup {
+pub(crate) fn details(metadata: Option<&UserMetadata>) -> Html {
     html! {
         @if let Some(details) = text_of(metadata.and_then(|it| it.details.as_ref())) {
             section id="details" { h2.head { "Details" } (shown(&text::cut(&details, DETAILS_MAX))) }
@@ -32,11 +32,11 @@ pub(crate) fn details(metadata: Option<&UserMetadata>) -> Markup {
 }
 
 /// HTML in it stays text, an image becomes a link, and only links to the web work.
-pub(crate) fn shown(markdown: &str) -> Markup {
+pub(crate) fn shown(markdown: &str) -> Html {
     let events = Parser::new_ext(markdown, Options::ENABLE_TABLES | Options::ENABLE_STRIKETHROUGH);
     let mut rendered = String::new();
     pulldown_cmark::html::push_html(&mut rendered, events.map(harmless));
-    html! { div.doc.markdown { (PreEscaped(rendered)) } }
+    html! { div.doc.markdown { (Html::from_already_escaped(rendered)) } }
 }
 
 fn harmless(event: Event<'_>) -> Event<'_> {

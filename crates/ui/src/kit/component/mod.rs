@@ -23,7 +23,7 @@ pub(crate) mod trend;
 pub(crate) mod work_filter;
 pub(crate) mod work_type;
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use proto::steadfast::api::v1::link::Target;
 use proto::steadfast::api::v1::span::Value;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Link, Reason, Span, Text};
@@ -36,24 +36,24 @@ use proto::job_queue;
 use runbooks::Runbook;
 
 /// An icon of `ui/assets/icons.svg`.
-pub(crate) fn icon(name: &str) -> Markup {
+pub(crate) fn icon(name: &str) -> Html {
     html! { svg.i aria-hidden="true" { use href={ "#" (name) } {} } }
 }
 
 /// An icon in the colour of a state.
-pub(crate) fn coloured_icon(name: &str, class: &str) -> Markup {
+pub(crate) fn coloured_icon(name: &str, class: &str) -> Html {
     html! { svg class={ "i c " (class) } aria-hidden="true" { use href={ "#" (name) } {} } }
 }
 
 /// A button that copies what `label` names.
-pub(crate) fn copy(text: &str, label: &str) -> Markup {
+pub(crate) fn copy(text: &str, label: &str) -> Html {
     html! {
         button.copy type="button" title="Copy" aria-label={ "Copy " (label) } data-copy=(text) { (icon("i-copy")) }
     }
 }
 
 /// Lines of code, with a button that copies them.
-pub(crate) fn code_block(text: &str) -> Markup {
+pub(crate) fn code_block(text: &str) -> Html {
     html! {
         figure {
             pre { (text) }
@@ -63,7 +63,7 @@ pub(crate) fn code_block(text: &str) -> Markup {
 }
 
 /// The link from a problem to its runbook.
-pub(crate) fn runbook(runbook: Runbook) -> Markup {
+pub(crate) fn runbook(runbook: Runbook) -> Html {
     html! { p.runbook { a href=(runbook.path()) { "Runbook: " (runbook.title()) } } }
 }
 
@@ -71,9 +71,9 @@ pub(crate) fn runbook(runbook: Runbook) -> Markup {
 pub(crate) fn why(
     view: &View,
     explanation: &Explanation,
-    actions: &[Markup],
+    actions: &[Html],
     help: Option<Runbook>,
-) -> Markup {
+) -> Html {
     let style = style(explanation.condition());
     let question = match explanation.condition() {
         Condition::Completed | Condition::ContinuedAsNew => "How did it end?",
@@ -133,9 +133,9 @@ fn says_only_completed(explanation: &Explanation) -> bool {
 pub(crate) fn why_above_list(
     view: &View,
     explanation: &Explanation,
-    actions: &[Markup],
+    actions: &[Html],
     help: Option<Runbook>,
-) -> Markup {
+) -> Html {
     if explanation.condition() != Condition::Failed {
         return why(view, explanation, actions, help);
     }
@@ -147,7 +147,7 @@ pub(crate) fn why_above_list(
     }
 }
 
-fn why_say(view: &View, explanation: &Explanation) -> Markup {
+fn why_say(view: &View, explanation: &Explanation) -> Html {
     let shape = icon(style(explanation.condition()).icon);
     html! { p.why-say { (shape) span { (text(view, explanation.sentence.as_ref())) } } }
 }
@@ -155,9 +155,9 @@ fn why_say(view: &View, explanation: &Explanation) -> Markup {
 fn why_cols(
     view: &View,
     explanation: &Explanation,
-    actions: &[Markup],
+    actions: &[Html],
     help: Option<Runbook>,
-) -> Markup {
+) -> Html {
     html! {
         @if !explanation.evidence.is_empty() || !explanation.next_steps.is_empty() {
             div.why-cols {
@@ -169,7 +169,7 @@ fn why_cols(
     }
 }
 
-fn know(view: &View, explanation: &Explanation) -> Markup {
+fn know(view: &View, explanation: &Explanation) -> Html {
     html! {
         ul.know {
             @for evidence in &explanation.evidence {
@@ -179,9 +179,13 @@ fn know(view: &View, explanation: &Explanation) -> Markup {
     }
 }
 
+fn is_empty(html: &Html) -> bool {
+    html.clone().into_string().is_empty()
+}
+
 /// The next steps. `actions` has the buttons for each of them, or nothing.
-fn todo(view: &View, explanation: &Explanation, actions: &[Markup]) -> Markup {
-    let buttons = |index: usize| actions.get(index).filter(|buttons| !buttons.0.is_empty());
+fn todo(view: &View, explanation: &Explanation, actions: &[Html]) -> Html {
+    let buttons = |index: usize| actions.get(index).filter(|buttons| !is_empty(buttons));
     html! {
         ol.todo {
             @for (index, step) in explanation.next_steps.iter().enumerate() {
@@ -194,7 +198,7 @@ fn todo(view: &View, explanation: &Explanation, actions: &[Markup]) -> Markup {
     }
 }
 
-pub(crate) fn level_icon(level: Level) -> Markup {
+pub(crate) fn level_icon(level: Level) -> Html {
     match level {
         Level::Unspecified | Level::Info => coloured_icon("i-info", "is-off"),
         Level::Ok => coloured_icon("s-ok", "is-ok"),
@@ -204,7 +208,7 @@ pub(crate) fn level_icon(level: Level) -> Markup {
 }
 
 /// A sentence of the server, with links.
-pub(crate) fn text(view: &View, text: Option<&Text>) -> Markup {
+pub(crate) fn text(view: &View, text: Option<&Text>) -> Html {
     let mut spans = text.map(|text| text.spans.clone()).unwrap_or_default();
     for index in 1..spans.len() {
         if let [before, Span { value: Some(Value::Time(time)), .. }] = &mut spans[index - 1..=index]
@@ -218,7 +222,7 @@ pub(crate) fn text(view: &View, text: Option<&Text>) -> Markup {
 }
 
 /// As [`text()`], for a place that is a control itself, and so can have no links.
-pub(crate) fn unlinked(view: &View, sentence: Option<&Text>) -> Markup {
+pub(crate) fn unlinked(view: &View, sentence: Option<&Text>) -> Html {
     let mut sentence = sentence.cloned().unwrap_or_default();
     sentence.spans.iter_mut().for_each(|span| span.link = None);
     text(view, Some(&sentence))
@@ -233,7 +237,7 @@ fn before_time(text: &str, time: &str) -> String {
     }
 }
 
-fn linked(view: &View, span: &Span) -> Markup {
+fn linked(view: &View, span: &Span) -> Html {
     let shown = html! {
         @match &span.value {
             Some(Value::Text(text)) => (text),
@@ -307,7 +311,7 @@ pub(crate) fn workflows_address(view: &View, query: &str) -> String {
 }
 
 /// Tabs that lead to the parts of a run's page: the id and the title of each, and whether the page has it.
-pub(crate) fn parts(all: &[(&str, &str, bool)]) -> Markup {
+pub(crate) fn parts(all: &[(&str, &str, bool)]) -> Html {
     html! {
         nav.tabs.parts id="parts" aria-label="Parts of this run" data-live {
             @for (id, title, _) in all.iter().filter(|(.., is_there)| *is_there) { a href={ "#" (id) } { (title) } }
@@ -316,7 +320,7 @@ pub(crate) fn parts(all: &[(&str, &str, bool)]) -> Markup {
 }
 
 /// Nothing here: what that means, and what to do.
-pub(crate) fn none(title: &str, explanation: impl Render) -> Markup {
+pub(crate) fn none(title: &str, explanation: impl ToHtml) -> Html {
     html! { div.none { b { (title) } (explanation) } }
 }
 

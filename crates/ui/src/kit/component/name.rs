@@ -1,6 +1,6 @@
 //! Texts that people have chosen, such as names, ids and notes. They may be long, have no spaces, and contain anything.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use text::cut;
 
 /// Browsers may break a word after this many characters.
@@ -18,7 +18,7 @@ fn pieces(text: &str, characters: usize) -> Vec<String> {
 
 /// At most this many characters of a text. It is never invisible, its long words can be broken into lines, and a
 /// right-to-left mark in it does not turn the text around it.
-pub(crate) fn shown(text: &str, characters: usize) -> Markup {
+pub(crate) fn shown(text: &str, characters: usize) -> Html {
     if text.trim().is_empty() && !text.is_empty() {
         return html! { "“" (cut(text, characters)) "”" };
     }
@@ -32,7 +32,7 @@ pub(crate) fn shown(text: &str, characters: usize) -> Markup {
 }
 
 /// An id in a table.
-pub(crate) fn id(id: &str, characters: usize) -> Markup {
+pub(crate) fn id(id: &str, characters: usize) -> Html {
     if id.trim().is_empty() {
         return shown(id, characters);
     }
@@ -47,7 +47,7 @@ pub(crate) fn id(id: &str, characters: usize) -> Markup {
 }
 
 /// A name in a narrow column. If it is cut, its tooltip has more of it.
-pub(crate) fn short(name: &str, characters: usize) -> Markup {
+pub(crate) fn short(name: &str, characters: usize) -> Html {
     let length = name.chars().count();
     html! {
         span.nw[length <= LINE_MAX] title=[(length > characters).then(|| cut(name, TOOLTIP_MAX))] { (shown(name, characters)) }

@@ -5,7 +5,7 @@ use std::cell::Cell;
 
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::common::v1::{Payload, Payloads};
 
 use super::icon;
@@ -139,7 +139,7 @@ fn cut(text: &str, bytes: usize) -> (&str, bool) {
 }
 
 /// One payload in a line of text.
-pub(crate) fn inline(payload: &Payload, bytes: usize) -> Markup {
+pub(crate) fn inline(payload: &Payload, bytes: usize) -> Html {
     match text(payload) {
         Some(text) => {
             let (shown, all) = cut(text, bytes);
@@ -187,7 +187,7 @@ pub(crate) fn is_json(text: &str) -> bool {
 }
 
 /// A payload with its size, and buttons that copy and download it. Shows at most `bytes` of it.
-fn figure(title: &str, place: &str, payload: &Payload, download: &str, bytes: usize) -> Markup {
+fn figure(title: &str, place: &str, payload: &Payload, download: &str, bytes: usize) -> Html {
     let length = payload.data.len();
     let text = text(payload);
     let (shown, all) = text.map_or(("", false), |text| cut(text, bytes));
@@ -221,7 +221,7 @@ fn figure(title: &str, place: &str, payload: &Payload, download: &str, bytes: us
 }
 
 /// Values that belong together, with a figure for each. `download` is the address of their data without the index.
-pub(crate) fn figures(title: &str, payloads: &[Payload], download: &str, room: &Room) -> Markup {
+pub(crate) fn figures(title: &str, payloads: &[Payload], download: &str, room: &Room) -> Html {
     if payloads.first().is_some_and(is_left_out) {
         let link = html! { a href={ (download) "&index=all" } download { "Download it" } };
         return html! { figure { figcaption { b { (title) } } pre { i { "Too large for this page. " (link) } } } };
@@ -254,7 +254,7 @@ fn short_list(payloads: &[Payload]) -> Option<String> {
 }
 
 /// Something that has no data yet, or never will.
-pub(crate) fn empty_figure(title: &str, note: &str, explanation: &str) -> Markup {
+pub(crate) fn empty_figure(title: &str, note: &str, explanation: &str) -> Html {
     html! { figure { figcaption { b { (title) } " " (note) } pre { i { (explanation) } } } }
 }
 

@@ -1,6 +1,6 @@
 //! A problem that several executions share, and the buttons for actions on jobs and functions.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     Action, ActionKind, ClusterProblem, Explanation, Level, Problem, Reason,
 };
@@ -12,7 +12,7 @@ use crate::kit::view::View;
 use runbooks::Runbook;
 
 /// An entry of a `ul.prob`.
-pub(crate) fn shown(view: &View, problem: &Problem) -> Markup {
+pub(crate) fn shown(view: &View, problem: &Problem) -> Html {
     let runbook = Runbook::for_listed(problem).filter(|_| needs_attention(problem));
     let class = match problem.level() {
         Level::Error => "is-bad",
@@ -35,7 +35,7 @@ pub(crate) fn shown(view: &View, problem: &Problem) -> Markup {
 }
 
 /// What to do about a problem of the server. The API puts commands between backticks.
-pub(crate) fn advice(problem: &ClusterProblem) -> Markup {
+pub(crate) fn advice(problem: &ClusterProblem) -> Html {
     html! {
         @for (index, part) in problem.advice.split('`').enumerate() {
             @if index % 2 == 1 { code { (part) } } @else { (part) }
@@ -108,7 +108,7 @@ pub(crate) fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &
 }
 
 /// Only the remedy is a button. The page behind "Why?" has all other actions.
-fn buttons(view: &View, problem: &Problem) -> Markup {
+fn buttons(view: &View, problem: &Problem) -> Html {
     html! {
         (mark_link(view, problem))
         @if let Some((address, words)) = action_on_all(view, problem) { a.btn href=(address) { (words) } }
@@ -117,7 +117,7 @@ fn buttons(view: &View, problem: &Problem) -> Markup {
 }
 
 /// The link that marks its error as expected, if that is possible.
-pub(crate) fn mark_link(view: &View, problem: &Problem) -> Markup {
+pub(crate) fn mark_link(view: &View, problem: &Problem) -> Html {
     let markable =
         problem.error_key.as_ref().and_then(|key| Some((work_type::of_key(key)?, &key.error)));
     html! { @if let Some((work, error)) = markable { (work_type::mark_link(view, work, error)) } }
@@ -141,13 +141,13 @@ fn is_beside_title(view: &View, action: &Action) -> bool {
 }
 
 /// The [`action_button`] of each next step.
-pub(crate) fn action_buttons(view: &View, explained: &Explanation) -> Vec<Markup> {
+pub(crate) fn action_buttons(view: &View, explained: &Explanation) -> Vec<Html> {
     let actions = explained.next_steps.iter().map(|step| step.action.as_ref());
     actions.map(|action| action.map(|it| action_button(view, it)).unwrap_or_default()).collect()
 }
 
 /// The button for an action on a job, a job queue, a function or a run of one. Nothing for other actions.
-pub(crate) fn action_button(view: &View, action: &Action) -> Markup {
+pub(crate) fn action_button(view: &View, action: &Action) -> Html {
     let (job, name) = (action.job.clone().unwrap_or_default(), action.name.as_str());
     let change = |act: &str, id: &str| {
         Values::of([("act", act), ("id", id)]).after(&view.link([

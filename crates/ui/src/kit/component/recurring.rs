@@ -1,6 +1,6 @@
 //! How recurring work and its runs look on every page.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     Condition, RecurringKey, RecurringRun, RecurringState, RecurringWork, RunOutcome,
 };
@@ -31,7 +31,7 @@ pub(crate) fn run_address(view: &View, run: &RecurringRun) -> Option<String> {
     })
 }
 
-pub(crate) fn state(work: &RecurringWork) -> Markup {
+pub(crate) fn state(work: &RecurringWork) -> Html {
     let has_open_run = work.runs.iter().any(|run| run.outcome() == RunOutcome::Open);
     let is_over = work.next_times.is_empty() && !has_open_run;
     html! {
@@ -69,13 +69,13 @@ fn style_of(outcome: RunOutcome) -> Style {
     }
 }
 
-pub(crate) fn outcome(run: &RecurringRun) -> Markup {
+pub(crate) fn outcome(run: &RecurringRun) -> Html {
     let style = style_of(run.outcome());
     st(&style, style.word)
 }
 
 /// The durations in words and as a chart with room for `places` runs. `None` if no run has ended. `runs` has the latest first.
-pub(crate) fn durations(runs: &[RecurringRun], places: usize) -> Option<(String, Markup)> {
+pub(crate) fn durations(runs: &[RecurringRun], places: usize) -> Option<(String, Html)> {
     let ended =
         runs.iter().rev().filter(|run| run.duration().is_some() || run.outcome().is_failure());
     let bars = Vec::from_iter(ended.map(|run| {
@@ -114,7 +114,9 @@ mod tests {
         ];
         let (words, chart) = durations(&runs, 10).unwrap();
         assert_eq!(words, "3 runs: median 10 min, longest 20 min; 1 failed");
-        assert!(chart.0.contains(r#"class="is-bad" x="90" width="8" y="35" height="5""#));
+        assert!(
+            chart.into_string().contains(r#"class="is-bad" x="90" width="8" y="35" height="5""#)
+        );
         assert!(durations(&runs[..1], 10).is_none());
     }
 }

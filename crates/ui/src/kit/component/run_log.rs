@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{LogLine, ReadLogRequest, StreamAddress};
 
 use super::name;
@@ -64,7 +64,7 @@ impl RunLog {
     }
 
     /// It is hidden without lines, so that the script can fill it later.
-    pub(crate) fn section(&self, view: &View) -> Markup {
+    pub(crate) fn section(&self, view: &View) -> Html {
         html! {
             section id="run-log" data-live hidden[self.is_empty()] {
                 @if !self.is_empty() {
@@ -78,7 +78,7 @@ impl RunLog {
     }
 
     /// A line belongs to the step with its name and its id. Without an id, it belongs to each step with its name.
-    pub(crate) fn of_step(&self, view: &View, name: &str, id: &str) -> Markup {
+    pub(crate) fn of_step(&self, view: &View, name: &str, id: &str) -> Html {
         let is_own =
             |line: &&LogLine| line.step == name && (line.step_id.is_empty() || line.step_id == id);
         let lines = Vec::from_iter(self.lines.iter().filter(is_own));
@@ -115,7 +115,7 @@ fn first_beside_step(lines: &[LogLine]) -> usize {
 }
 
 /// As many of the last lines as fit, and how much of the room they take.
-fn last_lines(view: &View, lines: &[&LogLine], room: usize, names_steps: bool) -> (Markup, usize) {
+fn last_lines(view: &View, lines: &[&LogLine], room: usize, names_steps: bool) -> (Html, usize) {
     let (mut first, mut size) = (lines.len(), 0);
     for line in lines.iter().rev() {
         let own = bytes_of(line);
@@ -135,7 +135,7 @@ fn last_lines(view: &View, lines: &[&LogLine], room: usize, names_steps: bool) -
     (shown, size)
 }
 
-fn shown(view: &View, line: &LogLine, names_step: bool) -> Markup {
+fn shown(view: &View, line: &LogLine, names_step: bool) -> Html {
     let class = match line.level.as_str() {
         "error" | "critical" => "c is-bad",
         "warn" | "warning" => "c is-warn",

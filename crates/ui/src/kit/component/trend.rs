@@ -1,6 +1,6 @@
 //! The charts of one workflow type, job queue or function: volume, failures, and the p50 and p99 of the duration.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::work_type::Name;
 use proto::steadfast::api::v1::{GetTrendRequest, GetTrendResponse, TrendPoint};
 
@@ -34,7 +34,7 @@ pub(crate) struct Trend<'v> {
 }
 
 /// Small charts of the last day, for the top of a list. The list is useful without them.
-pub(crate) async fn strip(view: &View, work: Name) -> Markup {
+pub(crate) async fn strip(view: &View, work: Name) -> Html {
     let trend = view.in_time(Trend::read(view, &work, Period::DAY)).await.and_then(Result::ok);
     html! {
         section id="trend" aria-label="Charts" data-live data-unknown[trend.is_none()] {
@@ -65,7 +65,7 @@ impl<'v> Trend<'v> {
         self.found.total.unwrap_or_default()
     }
 
-    pub(crate) fn charts(&self) -> Markup {
+    pub(crate) fn charts(&self) -> Html {
         html! {
             (self.chart("Finished", volume))
             (self.chart("Failures", failures))
@@ -73,7 +73,7 @@ impl<'v> Trend<'v> {
         }
     }
 
-    pub(crate) fn warning(&self) -> Markup {
+    pub(crate) fn warning(&self) -> Html {
         html! {
             @if self.found.is_incomplete {
                 p.note { "These charts may be incomplete: in some hours, this namespace had too many names to count each one." }
@@ -81,7 +81,7 @@ impl<'v> Trend<'v> {
         }
     }
 
-    fn chart(&self, title: &str, column_of: fn(&TrendPoint) -> Column) -> Markup {
+    fn chart(&self, title: &str, column_of: fn(&TrendPoint) -> Column) -> Html {
         let total = column_of(&self.total()).text;
         let with_time = |point: &TrendPoint| {
             let start = self.view.when(time(point.start_time.as_ref()).unwrap_or_default());

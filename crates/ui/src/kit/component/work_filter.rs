@@ -1,7 +1,7 @@
 //! The filter that the lists of jobs and of function runs share with the actions on many (docs/guides/bulk-actions.md).
 
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{SearchProgress, WorkFilter};
 use text::typed::{self, Mistake};
 
@@ -84,7 +84,7 @@ pub(crate) fn is_readable(view: &View, values: &Values) -> bool {
 }
 
 /// The form that loads `path` with another filter, and with the parameters in `keep` as they are.
-pub(crate) fn form(view: &View, path: &str, values: &Values, keep: &[&str]) -> Markup {
+pub(crate) fn form(view: &View, path: &str, values: &Values, keep: &[&str]) -> Html {
     let only = |wanted: &dyn Fn(&str) -> bool| {
         Values::of(values.pairs().filter(|(name, value)| wanted(name) && !value.is_empty()))
     };
@@ -125,7 +125,7 @@ pub(crate) fn form(view: &View, path: &str, values: &Values, keep: &[&str]) -> M
 }
 
 /// The box at the top of each page has the id `q`, so these fields have ids of their own.
-fn field(view: &View, values: &Values, name: &str, label: &str, example: &str) -> Markup {
+fn field(view: &View, values: &Values, name: &str, label: &str, example: &str) -> Html {
     let (id, mistake) = (format!("filter-{name}"), mistake(view, values, name));
     let described = mistake.as_ref().map(|_| format!("{id}-error"));
     html! {
@@ -139,7 +139,7 @@ fn field(view: &View, values: &Values, name: &str, label: &str, example: &str) -
 }
 
 /// The conditions, each after a comma. `event` is what the times are about, such as "ended".
-pub(crate) fn in_words(view: &View, filter: &WorkFilter, event: &str) -> Markup {
+pub(crate) fn in_words(view: &View, filter: &WorkFilter, event: &str) -> Html {
     let texts = [
         ("with the name", &filter.name),
         (
@@ -167,7 +167,7 @@ pub(crate) fn in_words(view: &View, filter: &WorkFilter, event: &str) -> Markup 
 }
 
 /// "Looked at 4,000 of 25,001 jobs, back to yesterday 17:03." Nothing if the search does not say.
-pub(crate) fn looked_at(view: &View, progress: &SearchProgress, noun: &str) -> Markup {
+pub(crate) fn looked_at(view: &View, progress: &SearchProgress, noun: &str) -> Html {
     let (examined, total) = (progress.examined, progress.total);
     html! {
         @if examined > 0 {
@@ -186,7 +186,7 @@ pub(crate) fn progress(
     progress: &SearchProgress,
     noun: &str,
     more: Option<&str>,
-) -> Markup {
+) -> Html {
     html! {
         p.row.pad id="progress" hidden[more.is_none()] {
             @if let Some(more) = more {

@@ -1,6 +1,6 @@
 //! How addresses and pages name a workflow type, a job queue or a function.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::work_type::Name;
 use proto::steadfast::api::v1::{ErrorKey, WorkType};
 
@@ -41,7 +41,7 @@ pub(crate) fn read(values: &Values) -> Result<Name, Failure> {
 }
 
 /// "job queue mail", with a link to its jobs or runs.
-pub(crate) fn link(view: &View, work: &Name) -> Markup {
+pub(crate) fn link(view: &View, work: &Name) -> Html {
     let (noun, name, address) = match work {
         Name::WorkflowType(name) => {
             let query = format!("WorkflowType = {}", quoted(name));
@@ -57,7 +57,7 @@ pub(crate) fn link(view: &View, work: &Name) -> Markup {
 }
 
 /// The link to the form that marks an error as expected.
-pub(crate) fn mark_link(view: &View, work: &Name, error: &str) -> Markup {
+pub(crate) fn mark_link(view: &View, work: &Name, error: &str) -> Html {
     let address = values(work).with("error", error).after(&view.link(["expected-errors", "new"]));
     html! { a.action href=(address) { "Mark as expected…" } }
 }

@@ -11,7 +11,7 @@ pub(crate) mod typed;
 use axum::response::{IntoResponse as _, Redirect, Response};
 use bytes::Bytes;
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::workflowservice::v1::CountWorkflowExecutionsRequest;
 
@@ -43,7 +43,7 @@ pub(crate) fn status_tab(
     condition: Condition,
     count: Option<i64>,
     is_current: bool,
-) -> Markup {
+) -> Html {
     let style = style(condition);
     html! {
         a.(style.class) href=(address) aria-current=[is_current.then_some("page")] {
@@ -53,7 +53,7 @@ pub(crate) fn status_tab(
 }
 
 /// A condition as people say it: "Type is **OrderPayment**".
-pub(crate) fn in_words(view: &View, condition: &str) -> Markup {
+pub(crate) fn in_words(view: &View, condition: &str) -> Html {
     if condition == NO_CHILDREN {
         return html! { "no child workflows" };
     }
@@ -85,7 +85,7 @@ pub(crate) fn in_words(view: &View, condition: &str) -> Markup {
 }
 
 /// "Newer" and "Older".
-pub(crate) fn pager(path: &str, list: &List, older: Option<List>) -> Markup {
+pub(crate) fn pager(path: &str, list: &List, older: Option<List>) -> Html {
     let link = |name: &str, page: Option<List>| match page {
         Some(page) => html! { a.btn href=(page.address(path)) { (name) } },
         None => html! { button.btn type="button" disabled { (name) } },
@@ -94,7 +94,7 @@ pub(crate) fn pager(path: &str, list: &List, older: Option<List>) -> Markup {
 }
 
 /// The link to the next page of a list that is always read in the same order. Nothing on the last one.
-pub(crate) fn next_page(path: &str, token: &[u8], rows: i32) -> Markup {
+pub(crate) fn next_page(path: &str, token: &[u8], rows: i32) -> Html {
     let address = Values::default().with("page", to_hex(token)).after(path);
     html! { @if !token.is_empty() { p { a.btn href=(address) { "Next " (rows) } } } }
 }

@@ -9,7 +9,7 @@ use crate::kit::view::View;
 use crate::kit::words::time;
 use axum::Extension;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::Principal;
 
 use super::{address, principals, tab};
@@ -73,14 +73,14 @@ pub(super) async fn keys(view: View) -> Result<Response, Failure> {
         .await)
 }
 
-pub(super) fn created(view: &View, principal: &Principal) -> Markup {
+pub(super) fn created(view: &View, principal: &Principal) -> Html {
     html! {
         @if let Some(at) = time(principal.create_time.as_ref()) { (view.when(at)) }
         @if !principal.creator.is_empty() { " by " span.id { (principal.creator) } }
     }
 }
 
-pub(super) fn expiry(view: &View, key: &Principal) -> Markup {
+pub(super) fn expiry(view: &View, key: &Principal) -> Html {
     html! {
         @match time(key.expire_time.as_ref()) {
             Some(at) if at <= view.now => span.st.is-bad { (icon("s-late")) "Expired " (view.when(at)) },
@@ -90,7 +90,7 @@ pub(super) fn expiry(view: &View, key: &Principal) -> Markup {
     }
 }
 
-pub(super) fn last_use(view: &View, key: &Principal) -> Markup {
+pub(super) fn last_use(view: &View, key: &Principal) -> Html {
     html! {
         @match time(key.last_use_time.as_ref()) {
             Some(at) => (view.when(at)),

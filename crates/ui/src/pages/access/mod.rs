@@ -10,7 +10,7 @@ use crate::kit::api::Failure;
 use crate::kit::component::form::Typed;
 use crate::kit::view::{View, segment};
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Grant, ListPrincipalsRequest, Principal, Role};
 
 use crate::frame::{MenuItem, Page};
@@ -75,7 +75,7 @@ fn audit_log(view: &View) -> String {
 }
 
 /// The tabs of all lists about access. `current` is the name of one.
-pub(super) fn tabs(view: &View, current: &str) -> Markup {
+pub(super) fn tabs(view: &View, current: &str) -> Html {
     let audit = audit_log(view);
     let all = [
         ("Users", USERS),
@@ -94,7 +94,7 @@ pub(super) fn tabs(view: &View, current: &str) -> Markup {
 }
 
 /// A list under its tab, with a button beside the heading.
-async fn tab(view: &View, name: &str, button: Markup, list: Markup) -> Response {
+async fn tab(view: &View, name: &str, button: Html, list: Html) -> Response {
     let main = html! {
         div.row { h1 { "Access and audit" } span.row.end { (button) } }
         (tabs(view, name))
@@ -110,7 +110,7 @@ async fn tab(view: &View, name: &str, button: Markup, list: Markup) -> Response 
 }
 
 /// The fields `namespace` and `role`.
-fn grant_fields(view: &View, typed: &mut Typed) -> Markup {
+fn grant_fields(view: &View, typed: &mut Typed) -> Html {
     typed.preset("namespace", own_namespace(view).unwrap_or(&view.namespace));
     let roles = ROLES.map(|(_, name, meaning)| (name, format!("{name}: {meaning}")));
     let help = format!("{EVERYWHERE} means all namespaces, and the server itself.");

@@ -6,7 +6,7 @@ use crate::kit::component::role;
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     DeletePrincipalRequest, EndSessionsRequest, Principal, SetPasswordRequest,
 };
@@ -26,12 +26,12 @@ fn is_key(principal: &Principal) -> bool {
     principal.name.starts_with("key:")
 }
 
-fn crumb(name: &str) -> Markup {
+fn crumb(name: &str) -> Html {
     let (list, title) = list_of(name);
     html! { p.crumb { a href=(list) { (title) } " / " a.id href=(address(name)) { (name) } } }
 }
 
-fn facts(view: &View, principal: &Principal) -> Markup {
+fn facts(view: &View, principal: &Principal) -> Html {
     html! {
         dl.facts {
             @if principal.create_time.is_some() { div { dt { "Created" } dd { (created(view, principal)) } } }

@@ -9,7 +9,7 @@ use crate::kit::component::{none, role};
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Grant, GrantRoleRequest, RevokeRoleRequest};
 
 use super::{ROLE_LIST, address, grant_fields, principals, tab, typed_grant};
@@ -55,7 +55,7 @@ pub(super) async fn list(view: View) -> Result<Response, Failure> {
     Ok(tab(&view, "Roles", html! { a.btn href="/access/grant" { "Grant a role…" } }, list).await)
 }
 
-pub(super) fn revoke_button(principal: &str, grant: &Grant) -> Markup {
+pub(super) fn revoke_button(principal: &str, grant: &Grant) -> Html {
     let role = role_name(grant.role());
     let values = [("principal", principal), ("namespace", &grant.namespace), ("role", role)];
     html! { a.btn href=(Values::of(values).after("/access/revoke")) { "Revoke…" } }

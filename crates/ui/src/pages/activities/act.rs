@@ -4,7 +4,7 @@ use crate::kit::api::Failure;
 use crate::kit::component::form::{Typed, buttons};
 use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::activity::v1::ActivityExecutionInfo;
 use proto::temporal::api::common::v1::{Payloads, WorkflowExecution};
 use proto::temporal::api::enums::v1::ActivityExecutionStatus;
@@ -60,7 +60,7 @@ pub(super) fn confirmation(
     action: Action,
     info: &ActivityExecutionInfo,
     typed: &Typed,
-) -> Markup {
+) -> Html {
     if !is_possible(action, info.status()) {
         return html! { p.note { "It is too late for this: the activity has changed in the meantime." } };
     }

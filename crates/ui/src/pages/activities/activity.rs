@@ -11,7 +11,7 @@ use crate::kit::payloads::AnyMessage;
 use crate::kit::view::View;
 use crate::kit::words::{span, span_text, time};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, ExplainExecutionRequest, StreamAddress};
 use proto::temporal::api::activity::v1::ActivityExecutionInfo;
 use proto::temporal::api::activity::v1::activity_execution_outcome::Value;
@@ -131,7 +131,7 @@ pub(super) async fn show(
 }
 
 /// The buttons for what the API can do in this state.
-fn actions(address: &str, info: &ActivityExecutionInfo) -> Markup {
+fn actions(address: &str, info: &ActivityExecutionInfo) -> Html {
     let possible = Action::ALL.into_iter().filter(|action| is_possible(*action, info.status()));
     html! {
         @for action in possible {
@@ -140,7 +140,7 @@ fn actions(address: &str, info: &ActivityExecutionInfo) -> Markup {
     }
 }
 
-fn outcome(found: &DescribeActivityExecutionResponse, address: &str) -> Markup {
+fn outcome(found: &DescribeActivityExecutionResponse, address: &str) -> Html {
     let last = found.info.as_ref().and_then(|info| info.last_failure.as_ref());
     match found.outcome.as_ref().and_then(|outcome| outcome.value.as_ref()) {
         Some(Value::Result(result)) => payloads("Result", address, "result", Some(result)),
@@ -150,13 +150,13 @@ fn outcome(found: &DescribeActivityExecutionResponse, address: &str) -> Markup {
 }
 
 /// A failure with its causes, as the worker has sent it.
-fn failed(title: &str, failure: &ActivityFailure) -> Markup {
+fn failed(title: &str, failure: &ActivityFailure) -> Html {
     // A termination without a reason says nothing.
     let is_empty = message(failure).is_empty() && failure.stack_trace.is_empty();
     html! { @if !is_empty { section { h2 { (title) } ul.tree { (causes(failure, 0)) } } } }
 }
 
-fn payloads(title: &str, address: &str, part: &str, payloads: Option<&Payloads>) -> Markup {
+fn payloads(title: &str, address: &str, part: &str, payloads: Option<&Payloads>) -> Html {
     let download = format!("{address}?data={part}");
     match payloads.filter(|payloads| !payloads.payloads.is_empty()) {
         Some(payloads) => figures(title, &payloads.payloads, &download, &Room::new(ROOM)),
@@ -181,7 +181,7 @@ fn download(found: &DescribeActivityExecutionResponse, typed: &Typed) -> Result<
     Ok(payload::download(payload.ok_or_else(missing)?, part))
 }
 
-fn facts(view: &View, info: &ActivityExecutionInfo) -> Markup {
+fn facts(view: &View, info: &ActivityExecutionInfo) -> Html {
     let policy = info.retry_policy.clone().unwrap_or_default();
     let spans = [
         ("Total timeout", &info.schedule_to_close_timeout),

@@ -15,7 +15,7 @@ use crate::kit::view::View;
 use crate::kit::words::number;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::activity::v1::{ActivityExecutionInfo, ActivityExecutionListInfo};
 use proto::temporal::api::enums::v1::ActivityExecutionStatus;
@@ -137,7 +137,7 @@ fn total(list: &List, counts: &[(String, i64)]) -> i64 {
     }
 }
 
-fn tabs(path: &str, list: &List, counts: Option<&[(String, i64)]>) -> Markup {
+fn tabs(path: &str, list: &List, counts: Option<&[(String, i64)]>) -> Html {
     let base = Filter::read(&list.query).without_attribute("ExecutionStatus");
     let current = current(list);
     html! {
@@ -161,7 +161,7 @@ fn table(
     found: &ListActivityExecutionsResponse,
     details: &[Option<DescribeActivityExecutionResponse>],
     total: Option<i64>,
-) -> Markup {
+) -> Html {
     if found.executions.is_empty() {
         return match &*list.query {
             "" => none(
@@ -206,7 +206,7 @@ fn row(
     view: &View,
     row: &ActivityExecutionListInfo,
     details: Option<&DescribeActivityExecutionResponse>,
-) -> Markup {
+) -> Html {
     let info = details.and_then(|details| details.info.as_ref());
     let style = info.map_or_else(
         || style(condition::of_status(row.status().as_str_name())),
@@ -239,7 +239,7 @@ fn next_act(info: &ActivityExecutionInfo, view: &View) -> Option<Action> {
     }
 }
 
-fn button(view: &View, row: &ActivityExecutionListInfo, act: Action) -> Markup {
+fn button(view: &View, row: &ActivityExecutionListInfo, act: Action) -> Html {
     let address = view.link(["activities", &row.activity_id, &row.run_id]);
     html! { button.btn form="row-action" formaction=(address) name="act" value=(act.name()) { (act.verb()) } }
 }

@@ -7,7 +7,7 @@ use crate::kit::listing::list::List;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number, time};
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ListTaskQueuesRequest, TaskQueue};
 use proto::temporal::api::enums::v1::TaskQueueType;
 
@@ -45,7 +45,7 @@ impl Queue {
     }
 }
 
-pub(super) fn table(view: &View, path: &str, queues: &[Queue]) -> Markup {
+pub(super) fn table(view: &View, path: &str, queues: &[Queue]) -> Html {
     html! {
         table.cards {
             thead {
@@ -69,7 +69,7 @@ pub(super) fn table(view: &View, path: &str, queues: &[Queue]) -> Markup {
 }
 
 /// How many workers are connected. It matters most if there is none, and activities wait.
-fn workers(view: &View, queue: &Queue) -> Markup {
+fn workers(view: &View, queue: &Queue) -> Html {
     let connected = queue.queue.workers.iter().filter(|worker| worker.connected).count();
     let address = view.link(["task-queues", &queue.queue.name]);
     let since = time(queue.queue.abandoned_time.as_ref());

@@ -5,7 +5,7 @@ use crate::kit::component::{Style, condition, name, style};
 use crate::kit::view::View;
 use crate::kit::words::{number, span_between, time};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::activity::v1::activity_execution_outcome::Value;
 use proto::temporal::api::activity::v1::{ActivityExecutionInfo, ActivityExecutionOutcome};
@@ -64,7 +64,7 @@ pub(super) fn detail(
     view: &View,
     info: &ActivityExecutionInfo,
     outcome: Option<&ActivityExecutionOutcome>,
-) -> Markup {
+) -> Html {
     let state = State::of(info, view.now);
     let failed = outcome.and_then(|outcome| match &outcome.value {
         Some(Value::Failure(failure)) => Some(failure),

@@ -3,7 +3,7 @@
 use crate::kit::component::form::Typed;
 use crate::kit::view::View;
 use crate::kit::words::wire_time;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{AuditOutcome, ListAuditEntriesRequest};
 
 /// The names of the form's fields.
@@ -47,7 +47,7 @@ pub(super) fn request(view: &View, typed: &mut Typed) -> ListAuditEntriesRequest
     }
 }
 
-pub(super) fn form(path: &str, typed: &Typed, is_filtered: bool) -> Markup {
+pub(super) fn form(path: &str, typed: &Typed, is_filtered: bool) -> Html {
     let outcomes = [("", "Any"), ("done", "Done"), ("refused", "Refused")];
     html! {
         form.filters action=(path) {

@@ -11,7 +11,7 @@ use crate::kit::values::Values;
 use crate::kit::view::{View, segment};
 use crate::kit::words::{number, time};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     AuditEntry, AuditOutcome, Condition, ListAuditEntriesRequest, ListAuditEntriesResponse, Role,
 };
@@ -104,7 +104,7 @@ impl List<'_> {
     }
 
     /// Says whose entries these are, and leads to the other logs that the visitor may read.
-    fn others(&self, namespace: &str) -> Markup {
+    fn others(&self, namespace: &str) -> Html {
         let own =
             self.view.account().into_iter().flat_map(|account| account.namespaces(Role::Admin));
         let address = |name| self.filter.after(&path(name));
@@ -120,7 +120,7 @@ impl List<'_> {
         }
     }
 
-    fn entries(&self, found: &ListAuditEntriesResponse, is_later_page: bool) -> Markup {
+    fn entries(&self, found: &ListAuditEntriesResponse, is_later_page: bool) -> Html {
         let has_older = !found.next_page_token.is_empty();
         let older = self.filter.clone().with("after", to_hex(&found.next_page_token));
         let file = |ending: &str| self.filter.after(&format!("{}.{ending}", self.path));
@@ -163,7 +163,7 @@ impl List<'_> {
         }
     }
 
-    fn row(&self, entry: &AuditEntry) -> Markup {
+    fn row(&self, entry: &AuditEntry) -> Html {
         let outcome = match entry.outcome() {
             AuditOutcome::Refused => st(&style(Condition::Failed), "Refused"),
             AuditOutcome::Done | AuditOutcome::Unspecified => {
@@ -197,7 +197,7 @@ impl List<'_> {
         }
     }
 
-    fn namespace(&self, name: &str) -> Markup {
+    fn namespace(&self, name: &str) -> Html {
         let shown = name::short(name, 40);
         match name != "*" && name.len() <= LINKED_MAX {
             true => html! { a href=(self.filter.after(&path(name))) { (shown) } },
@@ -206,7 +206,7 @@ impl List<'_> {
     }
 
     /// A value that leads to the entries that have it.
-    fn narrowed(&self, field: &str, value: &str) -> Markup {
+    fn narrowed(&self, field: &str, value: &str) -> Html {
         let address = self.filter.without(&[field]).with(field, value).after(&self.path);
         html! {
             @if value.len() > LINKED_MAX { (name::shown(value, 60)) } @else { a href=(address) { (words(value)) } }
@@ -215,7 +215,7 @@ impl List<'_> {
 }
 
 /// A name that may break before its capital letters, such as that of an RPC.
-fn words(text: &str) -> Markup {
+fn words(text: &str) -> Html {
     match text.len() <= 60 && text.chars().all(|letter| letter.is_ascii_alphabetic()) {
         true => {
             html! { @for letter in text.chars() { @if letter.is_ascii_uppercase() { wbr; } (letter) } }
@@ -225,7 +225,7 @@ fn words(text: &str) -> Markup {
 }
 
 /// The subject, with a link if the UI has a page about it.
-fn subject(entry: &AuditEntry) -> Markup {
+fn subject(entry: &AuditEntry) -> Html {
     let Some((kind, id)) = entry.subject.split_once(' ') else {
         return name::shown(&entry.subject, 100);
     };

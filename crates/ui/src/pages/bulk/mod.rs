@@ -7,7 +7,7 @@ pub(crate) mod selection;
 
 use crate::kit::account::WRITE;
 use crate::kit::words::number;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use self::operation::{is_for, is_for_open};
 use crate::pages::action::Action;
@@ -23,18 +23,13 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// The first thing in the form of a list. Without it, Enter on a checkbox would press the first button of the list.
-pub(crate) fn no_default_button() -> Markup {
+pub(crate) fn no_default_button() -> Html {
     html! { button disabled hidden {} }
 }
 
 /// The actions for the selected rows of a list, inside its form. `conditions` is the filter of the whole list, and `total`
 /// how many it has. `may_have_open` is false if the whole list has no open run.
-pub(crate) fn bar(
-    about: &str,
-    conditions: &str,
-    total: Option<i64>,
-    may_have_open: bool,
-) -> Markup {
+pub(crate) fn bar(about: &str, conditions: &str, total: Option<i64>, may_have_open: bool) -> Html {
     let actions = Action::ALL.into_iter().filter(|action| is_for(*action, about));
     html! {
         input type="hidden" name="about" value=(about);

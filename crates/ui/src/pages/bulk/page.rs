@@ -12,7 +12,7 @@ use crate::kit::values::Values;
 use crate::kit::view::{View, encoded};
 use crate::kit::words::{number, span_text, time};
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::workflowservice::v1::{
     ListActivityExecutionsRequest, ListWorkflowExecutionsRequest, StartBatchOperationRequest,
@@ -218,7 +218,7 @@ fn shown_address(view: &View, selection: &Selection, action: Action) -> String {
     }
 }
 
-fn affected(view: &View, groups: &[Group], skipped: i64, selection: &Selection) -> Markup {
+fn affected(view: &View, groups: &[Group], skipped: i64, selection: &Selection) -> Html {
     let has_types = selection.about == WORKFLOWS;
     let has_activities = groups.iter().any(|group| !group.activity.is_empty());
     let has_errors = groups.iter().any(|group| !group.error.is_empty());
@@ -258,7 +258,7 @@ fn affected(view: &View, groups: &[Group], skipped: i64, selection: &Selection) 
     }
 }
 
-async fn examples(view: &View, query: String) -> Markup {
+async fn examples(view: &View, query: String) -> Html {
     let (namespace, page_size) = (view.namespace.clone(), EXAMPLES);
     let request =
         ListWorkflowExecutionsRequest { namespace, page_size, query, ..Default::default() };
@@ -280,7 +280,7 @@ async fn examples(view: &View, query: String) -> Markup {
     html! { table { tbody { @for row in rows { (row) } } } }
 }
 
-async fn job_examples(view: &View, query: String) -> Markup {
+async fn job_examples(view: &View, query: String) -> Html {
     let (namespace, page_size) = (view.namespace.clone(), EXAMPLES);
     let request =
         ListActivityExecutionsRequest { namespace, page_size, query, ..Default::default() };
@@ -305,7 +305,7 @@ fn example(
     address: &str,
     condition: Condition,
     started: Option<&proto::Timestamp>,
-) -> Markup {
+) -> Html {
     html! {
         tr {
             td { a.id href=(address) { (name::shown(id, 200)) } }
@@ -323,7 +323,7 @@ async fn confirmation(
     groups: &[Group],
     button: &str,
     back: &str,
-) -> Markup {
+) -> Html {
     let total: i64 = groups.iter().map(|group| group.count).sum();
     typed.preset("rate", RATE);
     typed.preset("job", Uuid::now_v7().to_string());
@@ -373,7 +373,7 @@ fn failing_activity(groups: &[Group]) -> &str {
 }
 
 /// The fields that only this action has. `continuation` is the address of the preview for the failed steps.
-fn own_fields(typed: &Typed, action: Action, continuation: &str) -> Markup {
+fn own_fields(typed: &Typed, action: Action, continuation: &str) -> Html {
     match action {
         Action::Signal => html! {
             (typed.text("signal", "Name of the signal", ""))
@@ -414,7 +414,7 @@ fn own_fields(typed: &Typed, action: Action, continuation: &str) -> Markup {
 }
 
 /// What a script would send.
-async fn api_call(view: &View, selection: &Selection, action: Action, typed: &Typed) -> Markup {
+async fn api_call(view: &View, selection: &Selection, action: Action, typed: &Typed) -> Html {
     if action == Action::Reset && typed.get("target") == "failed" {
         return html! {};
     }

@@ -11,7 +11,7 @@ use crate::kit::view::View;
 use crate::kit::words::{counted, number};
 use axum::response::{IntoResponse, Redirect, Response};
 use base::backoff::Backoff;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     BulkAction, ListFunctionsRequest, PreviewBulkActionRequest, PreviewBulkActionResponse,
     StartBulkActionRequest,
@@ -114,7 +114,7 @@ async fn count(
 }
 
 /// The events that wait in a debounce, a batch or a pause have no runs yet, so only a cancellation reaches them.
-async fn backlogs(view: &View, asked: &Asked, action: &BulkAction) -> Result<Markup, Failure> {
+async fn backlogs(view: &View, asked: &Asked, action: &BulkAction) -> Result<Html, Failure> {
     if asked.act != Act::Cancel || action.only_stuck || !action.ids.is_empty() {
         return Ok(html! {});
     }
@@ -206,7 +206,7 @@ fn left_out(
     asked: &Asked,
     action: &BulkAction,
     preview: &PreviewBulkActionResponse,
-) -> Markup {
+) -> Html {
     let forced =
         asked.pinned(action).without(&["force"]).with("force", "1").after(&asked.path(view));
     html! {
@@ -227,7 +227,7 @@ fn left_out(
     }
 }
 
-fn workflow_filter(asked: &Asked, path: &str) -> Markup {
+fn workflow_filter(asked: &Asked, path: &str) -> Html {
     let typed = Typed::from(asked.values.clone());
     html! {
         form.flow action=(path) {
@@ -239,7 +239,7 @@ fn workflow_filter(asked: &Asked, path: &str) -> Markup {
     }
 }
 
-fn examples(view: &View, action: &BulkAction, preview: &PreviewBulkActionResponse) -> Markup {
+fn examples(view: &View, action: &BulkAction, preview: &PreviewBulkActionResponse) -> Html {
     let shown = preview.sample.len() as i64;
     html! {
         section id="sample" {
@@ -259,7 +259,7 @@ fn counting(
     action: &BulkAction,
     preview: &PreviewBulkActionResponse,
     more: &str,
-) -> Markup {
+) -> Html {
     let (progress, noun) = (preview.progress.unwrap_or_default(), noun(action));
     html! {
         div.box.flow id="counting" {
@@ -279,7 +279,7 @@ fn confirmation(
     action: &BulkAction,
     preview: &PreviewBulkActionResponse,
     typed: &Typed,
-) -> Markup {
+) -> Html {
     let class = if is_final(action) { "kill" } else { "" };
     html! {
         form.box.flow id="confirmation" method="post" action=(asked.path(view)) {
@@ -305,7 +305,7 @@ fn confirmation(
 }
 
 /// Links to the same filter with other states.
-fn choices(asked: &Asked, path: &str) -> Markup {
+fn choices(asked: &Asked, path: &str) -> Html {
     let names =
         asked.kept().into_iter().chain(work_filter::NAMES).filter(|name| *name != asked.tab());
     let others = names.fold(Values::default(), |all, name| all.with(name, asked.values.raw(name)));

@@ -4,7 +4,7 @@ use crate::kit::component::{name, work_filter, workflow_address, workflows_addre
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number, time};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{BulkAction, BulkTarget, FunctionRunStatus, RepeatedStep};
 use proto::steadfast::jobs::v1::JobState;
@@ -108,7 +108,7 @@ pub(crate) fn list_address(view: &View, action: &BulkAction) -> String {
 }
 
 /// "The failed jobs of the queue mail, with the error timeout, ended since 14:00."
-pub(crate) fn selection(view: &View, action: &BulkAction) -> Markup {
+pub(crate) fn selection(view: &View, action: &BulkAction) -> Html {
     let states = states(action);
     let has_ended = |state: &String| ["completed", "failed", "canceled"].contains(&&**state);
     let is_of_workflows = action.verb() == Verb::Continue;
@@ -138,7 +138,7 @@ pub(crate) fn selection(view: &View, action: &BulkAction) -> Markup {
 }
 
 /// Some targets, with links.
-pub(crate) fn table(view: &View, action: &BulkAction, targets: &[BulkTarget]) -> Markup {
+pub(crate) fn table(view: &View, action: &BulkAction, targets: &[BulkTarget]) -> Html {
     let address = |BulkTarget { id, run_id, .. }: &BulkTarget| match action.verb() {
         Verb::Continue => workflow_address(view, id, run_id),
         _ if is_about_jobs(action) => view.link(["job-queues", &action.job_queue, "jobs", id]),
@@ -171,7 +171,7 @@ pub(crate) fn table(view: &View, action: &BulkAction, targets: &[BulkTarget]) ->
 }
 
 /// The steps that a continuation runs again.
-pub(super) fn repeated(steps: &[RepeatedStep]) -> Markup {
+pub(super) fn repeated(steps: &[RepeatedStep]) -> Html {
     html! {
         section id="repeated" {
             div.head { h2 { "What runs again" } }

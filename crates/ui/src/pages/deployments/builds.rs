@@ -10,7 +10,7 @@ use crate::kit::view::View;
 use crate::kit::words::{number, time};
 use futures_util::future::join_all;
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::deployment::v1::worker_deployment_info::WorkerDeploymentVersionSummary;
 use proto::temporal::api::deployment::v1::{RoutingConfig, WorkerDeploymentVersion};
 use proto::temporal::api::enums::v1::WorkerDeploymentVersionStatus as Status;
@@ -109,7 +109,7 @@ impl Build {
         )
     }
 
-    fn state(&self, view: &View) -> Markup {
+    fn state(&self, view: &View) -> Html {
         let since = self.since.map_or_else(String::new, |at| format!(" since {}", view.when(at)));
         html! {
             @match self.status {
@@ -123,7 +123,7 @@ impl Build {
         }
     }
 
-    fn actions(&self, view: &View, actions: Actions) -> Markup {
+    fn actions(&self, view: &View, actions: Actions) -> Html {
         let change = view.link(["worker-deployments", &self.deployment, "change"]);
         let link = |action: &str, build: &str| {
             Values::of([("do", action), ("build", build)]).after(&change)
@@ -171,7 +171,7 @@ fn sorted(mut builds: Vec<Build>) -> Vec<Build> {
 }
 
 /// A table of builds, also for the page of task queues.
-pub(crate) fn table(view: &View, builds: &[Build], actions: Actions) -> Markup {
+pub(crate) fn table(view: &View, builds: &[Build], actions: Actions) -> Html {
     html! {
         table.cards {
             thead {

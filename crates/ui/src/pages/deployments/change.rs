@@ -5,7 +5,7 @@ use crate::kit::component::form::{Typed, buttons};
 use crate::kit::listing::{from_hex, to_hex};
 use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::deployment::v1::WorkerDeploymentVersion;
 use proto::temporal::api::workflowservice::v1::{
     DeleteWorkerDeploymentRequest, DeleteWorkerDeploymentVersionRequest,
@@ -98,7 +98,7 @@ fn effect(action: Action) -> &'static str {
     }
 }
 
-fn fields(action: Action, typed: &Typed) -> Markup {
+fn fields(action: Action, typed: &Typed) -> Html {
     let queues = "Otherwise the server refuses a build that does not poll all task queues of the current one.";
     html! {
         @match action {

@@ -6,7 +6,7 @@ mod change;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Problem, Reason};
 use proto::temporal::api::workflowservice::v1::{
     DescribeWorkerDeploymentRequest, DescribeWorkerDeploymentResponse, ListWorkerDeploymentsRequest,
@@ -83,7 +83,7 @@ async fn list(view: View, typed: Typed) -> Result<Response, Failure> {
 }
 
 /// What the server says about builds that cannot run their workflows.
-async fn problems(view: &View, deployment: Option<&str>) -> Markup {
+async fn problems(view: &View, deployment: Option<&str>) -> Html {
     let problems = view.known_problems().await.map_or(&[][..], |found| &found.problems);
     let is_about_builds = |problem: &&Problem| {
         let reason = matches!(problem.reason(), Reason::Nondeterminism | Reason::NoWorkerOfBuild);

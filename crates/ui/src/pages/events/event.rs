@@ -9,7 +9,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::time;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{DescribeEventRequest, Event};
 use serde_json::value::RawValue;
 
@@ -61,7 +61,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
 }
 
 /// A sender that writes `payload` or `Data` has most likely meant `data`.
-fn unknown_fields(event: &Event) -> Markup {
+fn unknown_fields(event: &Event) -> Html {
     let is_one = event.unknown_fields.len() == 1;
     html! {
         @if !event.unknown_fields.is_empty() {

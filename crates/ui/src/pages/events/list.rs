@@ -9,7 +9,7 @@ use crate::kit::view::View;
 use crate::kit::words::{time, wire_time};
 use axum::response::Response;
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Event, ListEventsRequest, ListEventsResponse, WorkFilter};
 
 use super::{event, outcome};
@@ -69,7 +69,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     Ok(Page::new(MenuItem::Events, "Events", main).show(&view).await)
 }
 
-fn form(path: &str, typed: &Typed) -> Markup {
+fn form(path: &str, typed: &Typed) -> Html {
     let time = |name, label, example| {
         html! {
             label { (label) " " input name=(name) size="14" value=(typed.get(name)) autocomplete="off" placeholder=(example); }
@@ -166,7 +166,7 @@ async fn with_exact_id(view: &View, search: &ListEventsRequest) -> Vec<Event> {
     events
 }
 
-fn row(view: &View, event: &Event) -> Markup {
+fn row(view: &View, event: &Event) -> Html {
     html! {
         tr {
             td.nw { @if let Some(time) = time(event.receive_time.as_ref()) { (view.when(time)) } }

@@ -2,7 +2,7 @@
 
 use crate::kit::component::{Style, coloured_icon, name, style, workflow_address};
 use crate::kit::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::event_outcome::Kind;
 use proto::steadfast::api::v1::{Condition, Event, EventOutcome};
 
@@ -11,21 +11,21 @@ use crate::pages::functions::style_of;
 /// A row of a list has room for this many.
 const IN_A_ROW: usize = 3;
 
-pub(super) fn all(view: &View, event: &Event) -> Markup {
+pub(super) fn all(view: &View, event: &Event) -> Html {
     html! {
         ul.tree { @for outcome in &event.outcomes { li { (shown(view, outcome)) } } }
         (rest(event, event.outcomes.len()))
     }
 }
 
-pub(super) fn first(view: &View, event: &Event) -> Markup {
+pub(super) fn first(view: &View, event: &Event) -> Html {
     html! {
         @for outcome in event.outcomes.iter().take(IN_A_ROW) { div { (shown(view, outcome)) } }
         (rest(event, IN_A_ROW))
     }
 }
 
-fn rest(event: &Event, shown: usize) -> Markup {
+fn rest(event: &Event, shown: usize) -> Html {
     html! {
         @if event.is_pending {
             span.soft { "The server is still matching it to functions." }
@@ -37,7 +37,7 @@ fn rest(event: &Event, shown: usize) -> Markup {
     }
 }
 
-fn shown(view: &View, outcome: &EventOutcome) -> Markup {
+fn shown(view: &View, outcome: &EventOutcome) -> Html {
     let said = |condition, word| Style { word, ..style(condition) };
     let style = match outcome.kind() {
         Kind::Unspecified | Kind::Started => style_of(outcome.run_status(), outcome.is_run_stuck),

@@ -6,7 +6,7 @@ use crate::kit::component::{name, none};
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     DeleteEventRuleRequest, EventRule, ListEventRulesRequest, SetEventRuleRequest,
 };
@@ -34,7 +34,7 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::Events, "Rules for workflows", main).show(&view).await)
 }
 
-fn row(path: &str, rule: &EventRule) -> Markup {
+fn row(path: &str, rule: &EventRule) -> Html {
     let address = |verb| Values::of([("name", &*rule.name)]).after(&format!("{path}/{verb}"));
     let code = |text| html! { code { (text::cut(text, 200)) } };
     html! {

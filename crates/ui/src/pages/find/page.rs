@@ -9,7 +9,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::counted;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{FindWorkRequest, FindWorkResponse, SearchProgress};
 
 use super::results;
@@ -95,7 +95,7 @@ fn unquoted(text: &str) -> &str {
     inside.filter(|inside| !inside.trim().is_empty()).unwrap_or(text)
 }
 
-async fn page(view: &View, text: &str, content: Markup) -> Response {
+async fn page(view: &View, text: &str, content: Html) -> Response {
     let main = html! {
         h1 { "Find" }
         form.row action=(view.link(["find"])) {
@@ -114,7 +114,7 @@ async fn page(view: &View, text: &str, content: Markup) -> Response {
     Page::new(MenuItem::Find, title, main).show(view).await
 }
 
-fn nothing(values: &Values, answer: &FindWorkResponse) -> Markup {
+fn nothing(values: &Values, answer: &FindWorkResponse) -> Html {
     match (answer.next_page_token.is_empty(), values.has("more")) {
         (false, false) => {
             none("Nothing has this text so far", "The search has not reached the oldest work yet.")
@@ -139,7 +139,7 @@ fn unreadable(values: &Values, answer: &FindWorkResponse) -> i64 {
 }
 
 /// `seen` in the address is how many items the earlier pages have looked at, and `more` says that they have found something.
-fn progress(view: &View, values: &Values, answer: &FindWorkResponse) -> Markup {
+fn progress(view: &View, values: &Values, answer: &FindWorkResponse) -> Html {
     let progress = answer.progress.unwrap_or_default();
     let examined = progress.examined.saturating_add(values.parsed("seen").unwrap_or(0));
     let unreadable = unreadable(values, answer);

@@ -5,13 +5,13 @@ use crate::kit::component::found::{KINDS, address, conditions, is_counter, is_of
 use crate::kit::component::name;
 use crate::kit::view::View;
 use crate::kit::words::time;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::FoundWork;
 
 const ID_MAX: usize = 120;
 
 /// A table for each kind. The empty ones are there for the script, which adds what later pages find.
-pub(super) async fn tables(view: &View, found: &[FoundWork], text: &str) -> Markup {
+pub(super) async fn tables(view: &View, found: &[FoundWork], text: &str) -> Html {
     let conditions = conditions(view, found).await;
     let mut kinds = KINDS;
     // An exact match must not be below a hundred others. The number of a job may be one by chance.
@@ -33,7 +33,7 @@ pub(super) async fn tables(view: &View, found: &[FoundWork], text: &str) -> Mark
     }
 }
 
-fn row(view: &View, work: &FoundWork, text: &str, conditions: Option<&Conditions>) -> Markup {
+fn row(view: &View, work: &FoundWork, text: &str, conditions: Option<&Conditions>) -> Html {
     let has_run_id = work.matched_field.is_empty() && is_of_one_run(work, text);
     let details = [
         ("in queue ", work.job_queue.as_str()),

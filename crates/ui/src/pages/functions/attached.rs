@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::kit::component::{Style, name, st, style};
 use crate::kit::view::View;
 use crate::kit::words::{span_between, time};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, DeferredFunction, FunctionRun, FunctionSpan};
 
 /// Each table shows the first this many rows. The API has all.
@@ -19,7 +19,7 @@ const CALL_SPAN: &str = "inngest.execution";
 struct Steps<'r>(BTreeMap<&'r str, &'r str>);
 
 impl Steps<'_> {
-    fn name(&self, id: &str) -> Markup {
+    fn name(&self, id: &str) -> Html {
         match self.0.get(id) {
             _ if id.is_empty() => html! { span.soft { "the run" } },
             Some(known) => name::shown(known, 100),
@@ -28,7 +28,7 @@ impl Steps<'_> {
     }
 }
 
-pub(super) fn sections(view: &View, run: &FunctionRun) -> Markup {
+pub(super) fn sections(view: &View, run: &FunctionRun) -> Html {
     let steps = Steps(run.steps.iter().map(|step| (&*step.id, &*step.name)).collect());
     let spans = Vec::from_iter(run.spans.iter().filter(|span| span.name != CALL_SPAN));
     html! {
@@ -63,11 +63,11 @@ pub(super) fn sections(view: &View, run: &FunctionRun) -> Markup {
     }
 }
 
-fn heading(title: &str, count: usize) -> Markup {
+fn heading(title: &str, count: usize) -> Html {
     html! { h2 { (title) @if count > ROWS_MAX { " " span.soft { "the first " (ROWS_MAX) " of " (count) } } } }
 }
 
-fn deferred_row(view: &View, deferred: &DeferredFunction) -> Markup {
+fn deferred_row(view: &View, deferred: &DeferredFunction) -> Html {
     let (condition, word) = match deferred {
         DeferredFunction { is_aborted: true, .. } => (Condition::Canceled, "Aborted"),
         _ if !deferred.refusal.is_empty() => (Condition::Failed, "Refused"),
@@ -84,7 +84,7 @@ fn deferred_row(view: &View, deferred: &DeferredFunction) -> Markup {
     }
 }
 
-fn span_row(steps: &Steps<'_>, span: &FunctionSpan) -> Markup {
+fn span_row(steps: &Steps<'_>, span: &FunctionSpan) -> Html {
     let style = style(if span.has_failed { Condition::Failed } else { Condition::Completed });
     let times = time(span.start_time.as_ref()).zip(time(span.end_time.as_ref()));
     html! {

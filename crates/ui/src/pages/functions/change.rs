@@ -8,7 +8,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::counted;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     CancelFunctionRunRequest, Cancellation, CreateCancellationRequest, Function, FunctionStep,
     PauseFunctionRequest, RerunFunctionRequest, ResumeFunctionRequest,
@@ -21,13 +21,7 @@ use crate::frame::{MenuItem, Page};
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A form about the run or the function in the address, which it is also sent to.
-async fn confirmation(
-    view: &View,
-    typed: &Typed,
-    verb: &str,
-    class: &str,
-    body: Markup,
-) -> Response {
+async fn confirmation(view: &View, typed: &Typed, verb: &str, class: &str, body: Html) -> Response {
     let (pages, id, action) = (view.part(2), view.part(3), view.part(4));
     let main = html! {
         h1 { (verb) ": " span.id { (name::shown(&id, 200)) } }

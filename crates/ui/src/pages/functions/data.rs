@@ -6,7 +6,7 @@ use crate::kit::component::payload::{self, Room};
 use crate::kit::component::{coloured_icon, name};
 use crate::kit::values::Values;
 use crate::kit::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -39,13 +39,13 @@ impl<'d> Data<'d> {
         Self { path, room: Room::new(PAGE_BYTES) }
     }
 
-    pub(super) fn figure(&self, title: &str, key: &str, json: &str) -> Markup {
+    pub(super) fn figure(&self, title: &str, key: &str, json: &str) -> Html {
         let download = Values::of([("download", key)]).after(self.path);
         payload::figures(title, &[payload::json(json)], &download, &self.room)
     }
 
     /// An error as the SDKs write it, with its causes. `is_open`: whether its stack trace shows at once.
-    pub(super) fn error(&self, json: &str, is_open: bool) -> Markup {
+    pub(super) fn error(&self, json: &str, is_open: bool) -> Html {
         let parsed = payload::small_json(Some(&payload::json(json)));
         let causes = std::iter::successors(Some(&parsed), |error| {
             error.get("cause").filter(|cause| !cause.is_null())
@@ -64,7 +64,7 @@ impl<'d> Data<'d> {
         }
     }
 
-    fn one_error(&self, error: &Value, is_open: bool) -> Markup {
+    fn one_error(&self, error: &Value, is_open: bool) -> Html {
         let message = error["message"]
             .as_str()
             .or(error.as_str())
@@ -107,7 +107,7 @@ fn possible_ids(json: &str) -> Vec<(String, String)> {
 }
 
 /// Links to the workflows, jobs, runs and events whose ids are in these JSON texts, apart from `own` ones.
-pub(crate) async fn mentioned(view: &View, texts: Vec<&str>, own: &[&str]) -> Markup {
+pub(crate) async fn mentioned(view: &View, texts: Vec<&str>, own: &[&str]) -> Html {
     let mut ids = Vec::from_iter(
         texts.into_iter().filter(|json| json.len() <= PAGE_BYTES).flat_map(possible_ids),
     );

@@ -7,7 +7,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::time;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::work_type::Name;
 use proto::steadfast::api::v1::{
     Condition, ExplainExecutionRequest, Function, FunctionRunStatus as Status,
@@ -66,7 +66,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
 }
 
 /// Each leads to a page that counts the runs before anything happens.
-fn actions(view: &View, id: &str, runs: &Runs<'_>, values: &Values, can_run: bool) -> Markup {
+fn actions(view: &View, id: &str, runs: &Runs<'_>, values: &Values, can_run: bool) -> Html {
     let filter = values.without(&["status", "page", "examined"]);
     let which = if runs.is_filtered { " that match" } else { "" };
     let link = |act, status: &str, words: String| html! { a.btn href=(for_runs(view, id, act, &filter.clone().with("status", status))) { (words) (which) "…" } };
@@ -87,7 +87,7 @@ fn actions(view: &View, id: &str, runs: &Runs<'_>, values: &Values, can_run: boo
     }
 }
 
-fn facts(view: &View, function: &Function) -> Markup {
+fn facts(view: &View, function: &Function) -> Html {
     let next = function.crons.iter().filter_map(|cron| time(cron.next_time.as_ref())).min();
     let all = [
         ("Trigger", function.triggers.join("; ")),

@@ -8,7 +8,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number, time};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     App, Condition, Function, HeldBack, ListFunctionsRequest, ListFunctionsResponse,
 };
@@ -53,7 +53,7 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::Functions, "Functions", main).show(&view).await)
 }
 
-fn row(view: &View, function: &Function) -> Markup {
+fn row(view: &View, function: &Function) -> Html {
     let path = view.link(["functions", &function.id]);
     let alarming = |count: i64, status: &str, class: &str| {
         html! {
@@ -77,7 +77,7 @@ fn row(view: &View, function: &Function) -> Markup {
     }
 }
 
-fn lines(lines: &[String]) -> Markup {
+fn lines(lines: &[String]) -> Html {
     html! { @for line in lines { div { (text::cut(line, 120)) } } }
 }
 
@@ -94,7 +94,7 @@ pub(super) fn held_back(function: &Function) -> Vec<String> {
     some.map(|(count, thing, state)| format!("{} {state}", counted(count, thing))).collect()
 }
 
-fn app_row(view: &View, app: &App) -> Markup {
+fn app_row(view: &View, app: &App) -> Html {
     let address =
         |verb, field, value| Values::of([(field, value)]).after(&view.link(["apps", verb]));
     html! {

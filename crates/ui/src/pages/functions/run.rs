@@ -8,7 +8,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{counted, time};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::function_step::Kind;
 use proto::steadfast::api::v1::{
     DescribeFunctionRunRequest, ExplainExecutionRequest, FunctionRun, FunctionRunStatus,
@@ -99,14 +99,14 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     Ok(Page::new(MenuItem::Functions, title, main).show(&view).await)
 }
 
-async fn mentions(view: &View, run: &FunctionRun) -> Markup {
+async fn mentions(view: &View, run: &FunctionRun) -> Html {
     let steps = run
         .steps
         .iter()
         .rev()
         .filter(|step| step.kind() == Kind::Run && !step.has_failed)
         .take(SEARCHED_STEPS_MAX);
-    let result = Some(&*run.output_json).filter(|_| run.status() == FunctionRunStatus::Completed);
+    let result = (run.status() == FunctionRunStatus::Completed).then_some(&*run.output_json);
     let texts = steps
         .map(|step| unwrapped(&step.result_json))
         .chain(result)
@@ -118,7 +118,7 @@ async fn mentions(view: &View, run: &FunctionRun) -> Markup {
 }
 
 /// The result or the error, and the events.
-fn end(data: &Data<'_>, run: &FunctionRun) -> Markup {
+fn end(data: &Data<'_>, run: &FunctionRun) -> Html {
     html! {
         section.flow id="data" {
             @match run.status() {
@@ -136,7 +136,7 @@ fn end(data: &Data<'_>, run: &FunctionRun) -> Markup {
     }
 }
 
-fn facts(view: &View, run: &FunctionRun) -> Markup {
+fn facts(view: &View, run: &FunctionRun) -> Html {
     let moments = [
         ("Created", &run.create_time),
         ("First called", &run.start_time),

@@ -9,7 +9,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{number, span_between, time};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     Condition, Function, FunctionRun, FunctionRunStatus as Status, ListFunctionRunsRequest,
     ListFunctionRunsResponse, WorkFilter,
@@ -90,7 +90,7 @@ impl<'r> Runs<'r> {
     }
 
     /// The tabs have the counts of these functions, unless a filter makes the lists shorter.
-    pub(super) fn tabs(&self, functions: &[Function]) -> Markup {
+    pub(super) fn tabs(&self, functions: &[Function]) -> Html {
         let counts = |it: &Function| {
             [
                 it.running_count,
@@ -120,12 +120,12 @@ impl<'r> Runs<'r> {
         }
     }
 
-    pub(super) fn form(&self) -> Markup {
+    pub(super) fn form(&self) -> Html {
         work_filter::form(self.view, &self.path, self.values, &["status"])
     }
 
     /// The table, and the way to the next page.
-    pub(super) fn table(&self) -> Markup {
+    pub(super) fn table(&self) -> Html {
         let Self { view, values, found, .. } = self;
         let mut progress = found.progress.unwrap_or_default();
         progress.examined +=
@@ -157,7 +157,7 @@ impl<'r> Runs<'r> {
         }
     }
 
-    fn nothing(&self) -> Markup {
+    fn nothing(&self) -> Html {
         match self.is_filtered {
             true => none("No run matches", html! { a href=(self.path) { "Show all runs" } }),
             false => none(
@@ -168,7 +168,7 @@ impl<'r> Runs<'r> {
     }
 }
 
-fn row(view: &View, run: &FunctionRun, has_name: bool) -> Markup {
+fn row(view: &View, run: &FunctionRun, has_name: bool) -> Html {
     let (style, created) =
         (style_of(run.status(), run.is_stuck), time(run.create_time.as_ref()).unwrap_or(view.now));
     html! {

@@ -6,7 +6,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{span_between, time};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::function_step::Kind;
 use proto::steadfast::api::v1::{Condition, FunctionAttempt, FunctionRun, FunctionStep};
 
@@ -74,12 +74,7 @@ pub(super) fn anchor(step: &FunctionStep) -> String {
     format!("step-{}", step.id)
 }
 
-pub(super) fn detail(
-    view: &View,
-    data: &Data<'_>,
-    run: &FunctionRun,
-    step: &FunctionStep,
-) -> Markup {
+pub(super) fn detail(view: &View, data: &Data<'_>, run: &FunctionRun, step: &FunctionStep) -> Html {
     let is_open = step.end_time.is_none() && run.close_time.is_none();
     let rerun =
         Values::of([("step", &*step.id)]).after(&view.link(["function-runs", &run.id, "rerun"]));
@@ -105,7 +100,7 @@ pub(super) fn detail(
 }
 
 /// What a step waits for, with a link to what has ended the wait.
-fn purpose(view: &View, step: &FunctionStep) -> Markup {
+fn purpose(view: &View, step: &FunctionStep) -> Html {
     let (verb, link) = match step.kind() {
         Kind::Unspecified | Kind::Run | Kind::Sleep => return html! {},
         Kind::WaitForEvent if step.source_id.is_empty() => {
@@ -130,7 +125,7 @@ fn purpose(view: &View, step: &FunctionStep) -> Markup {
 }
 
 /// Attempts in a row whose errors differ only in ids and addresses are one line. The latest comes first.
-fn attempts(view: &View, data: &Data<'_>, step: &FunctionStep, next: Option<Timestamp>) -> Markup {
+fn attempts(view: &View, data: &Data<'_>, step: &FunctionStep, next: Option<Timestamp>) -> Html {
     let form = |attempt: &FunctionAttempt| text::fingerprint(&attempt.error_json);
     let lines = Vec::from_iter(
         step.attempts.chunk_by(|one, next| form(one) == form(next) && one.attempt < next.attempt),

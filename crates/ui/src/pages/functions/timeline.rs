@@ -8,7 +8,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number, span_between, time};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::function_step::Kind;
 use proto::steadfast::api::v1::{Condition, FunctionRun, FunctionStep};
 
@@ -35,7 +35,7 @@ impl Timeline<'_> {
         time(self.run.close_time.as_ref()).unwrap_or(self.view.now)
     }
 
-    pub(super) fn show(&self) -> Markup {
+    pub(super) fn show(&self) -> Html {
         let all = step::all(self.run);
         let end = self.values.parsed::<usize>("until").unwrap_or(usize::MAX).min(all.len());
         let (first, to_scale) = (end.saturating_sub(STEPS_MAX), self.values.raw("scale") == "true");
@@ -103,7 +103,7 @@ impl Timeline<'_> {
         moments
     }
 
-    fn grid(&self, axis: &Axis, has_end: bool) -> Markup {
+    fn grid(&self, axis: &Axis, has_end: bool) -> Html {
         let ended = if self.run.close_time.is_some() { "ended " } else { "" };
         let labels = axis.labels(
             &self.view.zone,
@@ -124,7 +124,7 @@ impl Timeline<'_> {
         }
     }
 
-    fn row(&self, axis: &Axis, step: &FunctionStep, is_opened: bool) -> Markup {
+    fn row(&self, axis: &Axis, step: &FunctionStep, is_opened: bool) -> Html {
         let condition = condition(self.run, step);
         // A row has a colour only if somebody should look at it.
         let class =
@@ -161,7 +161,7 @@ impl Timeline<'_> {
         }
     }
 
-    fn word(&self, step: &FunctionStep, condition: Condition) -> Markup {
+    fn word(&self, step: &FunctionStep, condition: Condition) -> Html {
         let began = time(step.begin_time.as_ref()).unwrap_or(self.view.now);
         let failures = counted(step.failed_attempts.into(), "failed attempt");
         html! {
@@ -177,7 +177,7 @@ impl Timeline<'_> {
         }
     }
 
-    fn track(&self, axis: &Axis, step: &FunctionStep, condition: Condition) -> Markup {
+    fn track(&self, axis: &Axis, step: &FunctionStep, condition: Condition) -> Html {
         let at = |wire: &Option<proto::Timestamp>| time(wire.as_ref()).map(|time| axis.x(time));
         let (from, to) = (
             at(&step.begin_time).unwrap_or_default(),
@@ -215,7 +215,7 @@ impl Timeline<'_> {
 }
 
 /// What the marks mean.
-fn key() -> Markup {
+fn key() -> Html {
     let entries = [
         ("completed", html! { rect.is-ok x="2" y="3" width="22" height="8" {} }),
         ("waits", html! { rect.is-off.o x="2" y="3" width="22" height="8" {} }),

@@ -4,7 +4,7 @@ use crate::kit::component::count::since;
 use crate::kit::component::{name, st, style};
 use crate::kit::view::View;
 use crate::kit::words::span_between;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::{FailedAttempt, Job, JobState};
 
@@ -32,7 +32,7 @@ fn failures_of(job: &Job) -> Vec<FailedAttempt> {
 }
 
 /// The latest attempt comes first.
-pub(super) fn attempts(view: &View, job: &Job) -> Markup {
+pub(super) fn attempts(view: &View, job: &Job) -> Html {
     let present =
         job.started_at.filter(|_| matches!(job.state(), JobState::Active | JobState::Completed));
     // The worker sends a stack trace for each attempt that has failed, and none for one that has stalled.
@@ -63,11 +63,11 @@ pub(super) fn attempts(view: &View, job: &Job) -> Markup {
 
 fn line(
     view: &View,
-    (number, state): (u32, Markup),
+    (number, state): (u32, Html),
     started: i64,
-    took: Markup,
+    took: Html,
     worker: Option<&String>,
-) -> Markup {
+) -> Html {
     html! {
         p.row {
             b { "Attempt " (number.max(1)) } (state)
@@ -76,7 +76,7 @@ fn line(
     }
 }
 
-fn latest(view: &View, job: &Job, started: i64) -> Markup {
+fn latest(view: &View, job: &Job, started: i64) -> Html {
     let (state, took) = match job.finished_at {
         Some(end) => (
             st(&style(Condition::Completed), "Completed"),
@@ -90,7 +90,7 @@ fn latest(view: &View, job: &Job, started: i64) -> Markup {
     line(view, (job.attempts_started, state), started, took, job.worker.as_ref())
 }
 
-fn failed(view: &View, failure: &FailedAttempt, trace: Option<&str>, is_last: bool) -> Markup {
+fn failed(view: &View, failure: &FailedAttempt, trace: Option<&str>, is_last: bool) -> Html {
     let state = match failure.error {
         Some(_) => st(&style(Condition::Failed), "Failed"),
         None => st(&style(Condition::Stuck), "Stalled"),
@@ -106,7 +106,7 @@ fn failed(view: &View, failure: &FailedAttempt, trace: Option<&str>, is_last: bo
 }
 
 /// The frames of libraries and of the runtime are faint, so that those of the user's code stand out.
-fn stack_trace(trace: &str, is_open: bool) -> Markup {
+fn stack_trace(trace: &str, is_open: bool) -> Html {
     let is_foreign = |line: &str| {
         ["node_modules", "node:internal", "site-packages"].iter().any(|sign| line.contains(sign))
     };

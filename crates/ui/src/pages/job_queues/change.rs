@@ -10,7 +10,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::counted;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
     ChangeData, ConfigureGroup, FlowId, JobId, Json, ListGroups, Nothing, Remove, Retry,
@@ -96,7 +96,7 @@ impl Change {
     }
 
     /// To its confirmation, for one job, scheduler or group, or for the queue.
-    pub(super) fn link(self, view: &View, id: Option<&str>) -> Markup {
+    pub(super) fn link(self, view: &View, id: Option<&str>) -> Html {
         let (act, verb, _) = self.words();
         let address = Values::of([("act", act), (self.parameter(), id.unwrap_or_default())])
             .after(&(queue_address(view) + "/change"));
@@ -104,7 +104,7 @@ impl Change {
     }
 
     /// For a form that selects jobs.
-    pub(super) fn button(self) -> Markup {
+    pub(super) fn button(self) -> Html {
         let (act, verb, _) = self.words();
         html! { button.btn.(self.class()) name="act" value=(act) { (verb) "…" } }
     }

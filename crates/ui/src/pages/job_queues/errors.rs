@@ -1,6 +1,6 @@
 //! The failed jobs of a queue, grouped by their error.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::work_type::Name;
 use proto::steadfast::jobs::v1::{ErrorGroup, Errors, ListErrors};
 
@@ -37,7 +37,7 @@ impl ByError {
         self.errors.removed.is_empty()
     }
 
-    pub(super) fn table(&self, view: &View) -> Markup {
+    pub(super) fn table(&self, view: &View) -> Html {
         let groups = &self.errors.failed;
         let (shown, rest) = groups.split_at(groups.len().min(ROWS_MAX));
         let all = signed(groups.iter().map(|group| group.count).sum());
@@ -53,7 +53,7 @@ impl ByError {
         }
     }
 
-    fn row(&self, view: &View, group: &ErrorGroup) -> Markup {
+    fn row(&self, view: &View, group: &ErrorGroup) -> Html {
         let (queue, form) = (queue_name(view), &group.form);
         let these = work_filter::of_group(form, false).with("state", "failed");
         html! {

@@ -9,7 +9,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::number;
 use futures_util::future::try_join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::{Child, ChildState, Job, JobState, ListChildren};
 
@@ -172,7 +172,7 @@ impl Tree {
         Ok(Vec::from_iter(first..self.nodes.len()))
     }
 
-    pub(super) fn shown(&self, view: &View) -> Markup {
+    pub(super) fn shown(&self, view: &View) -> Html {
         let above = self.nodes[self.root].job.as_ref().and_then(|job| job.parent.as_ref());
         html! {
             section aria-labelledby="flow" {
@@ -185,7 +185,7 @@ impl Tree {
         }
     }
 
-    fn branch(&self, view: &View, index: usize) -> Markup {
+    fn branch(&self, view: &View, index: usize) -> Html {
         let node = &self.nodes[index];
         let address = job_address(view, &node.queue, &node.id);
         let next = self.skip.saturating_add(CHILDREN_MAX.0.into());
@@ -222,7 +222,7 @@ fn word(state: ChildState) -> &'static str {
     }
 }
 
-fn line(node: &Node, address: &str, is_current: bool) -> Markup {
+fn line(node: &Node, address: &str, is_current: bool) -> Html {
     let place = html! { " " span.soft { "in " (name::shown(&node.queue, 100)) } };
     let Some(job) = &node.job else {
         return html! {

@@ -9,7 +9,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{number, span_text};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::{Group, Groups, ListGroups, Queue};
 
@@ -63,7 +63,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     .await)
 }
 
-fn row(view: &View, queue: &Queue, group: &Group) -> Markup {
+fn row(view: &View, queue: &Queue, group: &Group) -> Html {
     let of_queue = queue.settings.as_ref().and_then(|settings| settings.group_limits);
     let rate_limit =
         [group.limits, of_queue].into_iter().flatten().find_map(|limits| limits.rate_limit);
@@ -81,7 +81,7 @@ fn row(view: &View, queue: &Queue, group: &Group) -> Markup {
     }
 }
 
-fn state(group: &Group) -> Markup {
+fn state(group: &Group) -> Html {
     let rest = span_text(Duration::from_millis(group.limited_ms));
     let (condition, word) = match group {
         Group { paused: true, .. } => (Condition::Paused, "Paused".to_owned()),

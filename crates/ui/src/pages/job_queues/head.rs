@@ -3,7 +3,7 @@
 use crate::kit::component::name;
 use crate::kit::view::View;
 use crate::kit::words::number;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, Explanation};
 use proto::steadfast::jobs::v1::Queue;
 use runbooks::Runbook;
@@ -13,7 +13,7 @@ use super::change::Change;
 use super::state::signed;
 
 /// `current` is the last part of the page's path, and empty for the jobs.
-pub(super) fn head(view: &View, queue: &Queue, workers: usize, current: &str) -> Markup {
+pub(super) fn head(view: &View, queue: &Queue, workers: usize, current: &str) -> Html {
     let path = queue_address(view);
     let pages = [
         ("", "Jobs", None),

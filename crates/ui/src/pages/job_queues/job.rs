@@ -12,7 +12,7 @@ use crate::kit::view::View;
 use crate::kit::words::{number, span_text};
 use axum::response::Response;
 use futures_util::future::join5;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, Explanation, StreamAddress};
 use proto::steadfast::jobs::v1::{Job, JobState};
 use serde_json::Value;
@@ -109,7 +109,7 @@ fn possible_ids(job: &Job) -> Vec<String> {
     ids
 }
 
-fn title(view: &View, job: &Job, condition: Option<Condition>) -> Markup {
+fn title(view: &View, job: &Job, condition: Option<Condition>) -> Html {
     let (style, id) = (style_of_job(job), Some(&*job.id));
     html! {
         div.row {
@@ -127,11 +127,11 @@ fn title(view: &View, job: &Job, condition: Option<Condition>) -> Markup {
     }
 }
 
-fn fact(title: &str, value: Markup) -> Markup {
+fn fact(title: &str, value: Html) -> Html {
     html! { div { dt { (title) } dd { (value) } } }
 }
 
-fn facts(view: &View, job: &Job) -> Markup {
+fn facts(view: &View, job: &Job) -> Html {
     let time = |title, at: Option<i64>| {
         at.map(|at| fact(title, html! { (view.when(moment(at))) })).unwrap_or_default()
     };
@@ -157,7 +157,7 @@ fn facts(view: &View, job: &Job) -> Markup {
 }
 
 /// What has added the job, and what it starts or signals.
-fn workflows(view: &View, job: &Job) -> Markup {
+fn workflows(view: &View, job: &Job) -> Html {
     let link = |address: String, id| html! { a href=(address) { (name::id(id, 300)) } };
     html! {
         @if let Some(requester) = &job.requester {

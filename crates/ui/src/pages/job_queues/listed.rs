@@ -9,7 +9,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::wire_time;
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{SearchProgress, WorkFilter};
 use proto::steadfast::jobs::v1::{Job, JobState, Jobs, List, Search};
 use tokio::time::Instant;
@@ -91,7 +91,7 @@ fn search_of(filter: &WorkFilter, state: Option<JobState>) -> Search {
 }
 
 /// The script adds the further rows of a search to those that it has. Other lists are read again.
-pub(super) fn table(view: &View, jobs: &[Job], is_search: bool) -> Markup {
+pub(super) fn table(view: &View, jobs: &[Job], is_search: bool) -> Html {
     html! {
         form action={ (queue_address(view)) "/change" } {
             table.cards {
@@ -120,7 +120,7 @@ pub(super) fn table(view: &View, jobs: &[Job], is_search: bool) -> Markup {
     }
 }
 
-pub(super) fn job_link(view: &View, queue: &str, job: &Job) -> Markup {
+pub(super) fn job_link(view: &View, queue: &str, job: &Job) -> Html {
     html! {
         a href=(job_address(view, queue, &job.id)) { b { (name::shown(&job.name, 200)) } " " span.id { (name::id(&job.id, 300)) } }
     }

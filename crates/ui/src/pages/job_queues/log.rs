@@ -10,7 +10,7 @@ use axum::body::Body;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::jobs::v1::{Job, JobState, ListLogs, Logs};
 use serde_json::json;
 use text::log::{on_screen, plain};
@@ -101,7 +101,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     Ok(Page::new(MenuItem::JobQueues, title, main).show(&view).await)
 }
 
-fn head(view: &View, job: &Job) -> Markup {
+fn head(view: &View, job: &Job) -> Html {
     let (queue, style) = (queue_name(view), style_of_job(job));
     html! {
         p.crumb {
@@ -151,7 +151,7 @@ pub(super) async fn download(view: View) -> Result<Response, Failure> {
 }
 
 /// The last lines, for the page of the job.
-pub(super) async fn excerpt(view: &View, job: &Job) -> Result<Markup, Failure> {
+pub(super) async fn excerpt(view: &View, job: &Job) -> Result<Html, Failure> {
     let list = ListLogs { limit: EXCERPT_LINES, ..ListLogs::before(&job.id, u64::MAX) };
     let logs = entries(view, list.clone()).await?;
     let part = Part::of(&list, &logs);

@@ -1,13 +1,13 @@
 //! The progress of a job as a bar.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::jobs::v1::Job;
 use serde_json::Value;
 
 use crate::kit::component::payload;
 
 /// `None` if the progress is no share of a whole. BullMQ allows any JSON.
-pub(super) fn bar(job: &Job) -> Option<Markup> {
+pub(super) fn bar(job: &Job) -> Option<Html> {
     let percent = percent(&job.progress.as_ref()?.text)?;
     // Rounding up would show unfinished work as 100%.
     let shown = (percent * 10.0 + 1e-9).floor() / 10.0;

@@ -9,7 +9,7 @@ use crate::kit::view::View;
 use crate::kit::words::number;
 use axum::response::Response;
 use futures_util::future::join5;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::work_type::Name;
 use proto::steadfast::api::v1::{Reason, WorkFilter};
 use proto::steadfast::jobs::v1::{JobState, Queue};
@@ -72,7 +72,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
 }
 
 /// The links keep the filter. The counts are those of all jobs.
-fn tabs(path: &str, queue: &Queue, current: Option<JobState>, filter: &Values) -> Markup {
+fn tabs(path: &str, queue: &Queue, current: Option<JobState>, filter: &Values) -> Html {
     html! {
         nav.tabs aria-label="State" id="counts" data-live {
             a href=(filter.after(path)) aria-current=[current.is_none().then_some("page")] { "Latest" }
@@ -93,7 +93,7 @@ fn actions(
     state: Option<JobState>,
     here: &Values,
     is_search: bool,
-) -> Markup {
+) -> Html {
     let shows = |wanted| state.is_none_or(|state| state == wanted) && count_of(queue, wanted) > 0;
     let which = if is_search { "matching" } else { "all" };
     let link = |act, class, label: &str| {
@@ -114,7 +114,7 @@ fn results(
     Listed { jobs, cursor, progress }: &Listed,
     here: &Values,
     is_search: bool,
-) -> Markup {
+) -> Html {
     let path = queue_address(view);
     let more = cursor.as_ref().map(|cursor| {
         let examined = if is_search { progress.examined.to_string() } else { String::new() };

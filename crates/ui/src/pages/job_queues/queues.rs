@@ -9,7 +9,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::number;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Level, Problem, Reason};
 use proto::steadfast::jobs::v1::{JobState, ListPage, Queue, Queues};
 
@@ -40,7 +40,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     Ok(Page::new(MenuItem::JobQueues, "Job queues", main).show(&view).await)
 }
 
-fn row(view: &View, queue: &Queue, problems: &[&Problem]) -> Markup {
+fn row(view: &View, queue: &Queue, problems: &[&Problem]) -> Html {
     let count = |state| count_of(queue, state);
     let waiting = count(JobState::Waiting) + count(JobState::Prioritized);
     html! {

@@ -8,7 +8,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{number, span_text};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, RecurringKey, RecurringKind};
 use proto::steadfast::jobs::v1::{ListSchedulers, Outlook, Scheduler, Schedulers};
 
@@ -70,7 +70,7 @@ fn recurrence(scheduler: &Scheduler) -> String {
     }
 }
 
-fn row(view: &View, scheduler: &Scheduler) -> Markup {
+fn row(view: &View, scheduler: &Scheduler) -> Html {
     let key = RecurringKey {
         job_queue: queue_name(view),
         ..RecurringKey::new(RecurringKind::JobScheduler, &scheduler.id)
@@ -93,7 +93,7 @@ fn row(view: &View, scheduler: &Scheduler) -> Markup {
     }
 }
 
-fn next(view: &View, outlook: &Outlook) -> Markup {
+fn next(view: &View, outlook: &Outlook) -> Html {
     if outlook.is_paused() {
         return st(&style(Condition::Paused), "Paused");
     }

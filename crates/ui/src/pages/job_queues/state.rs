@@ -8,7 +8,7 @@ use crate::kit::component::name;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number, span_text};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::jobs::v1::{Counts, Job, JobState, Queue, RateLimit};
 
 pub(super) const STATES: [JobState; 7] = [
@@ -58,7 +58,7 @@ fn attempt(job: &Job, number: u32) -> String {
 }
 
 /// What to know about a job in a list.
-pub(super) fn detail(job: &Job) -> Markup {
+pub(super) fn detail(job: &Job) -> Html {
     html! {
         @match (job.state(), &job.error, &job.progress) {
             (JobState::Completed, ..) => {}
@@ -76,7 +76,7 @@ pub(super) fn detail(job: &Job) -> Markup {
     }
 }
 
-pub(super) fn when(view: &View, job: &Job) -> Markup {
+pub(super) fn when(view: &View, job: &Job) -> Html {
     match job.state() {
         JobState::Delayed => until(view, moment(job.due_at())),
         JobState::Active => html! { "for " (since(view, moment(job.started_at()))) },

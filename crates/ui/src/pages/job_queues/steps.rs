@@ -2,7 +2,7 @@
 
 use crate::kit::component::name;
 use crate::kit::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::jobs::v1::JobStep;
 
 use super::state::moment;
@@ -10,7 +10,7 @@ use super::state::moment;
 /// `steadfast job show -o json` has the whole results.
 const RESULT_CHARS: usize = 300;
 
-pub(super) fn steps(view: &View, steps: &[JobStep]) -> Markup {
+pub(super) fn steps(view: &View, steps: &[JobStep]) -> Html {
     html! {
         @if !steps.is_empty() {
             section aria-labelledby="steps" {
@@ -24,7 +24,7 @@ pub(super) fn steps(view: &View, steps: &[JobStep]) -> Markup {
     }
 }
 
-fn row(view: &View, step: &JobStep) -> Markup {
+fn row(view: &View, step: &JobStep) -> Html {
     let none = if step.is_void { "" } else { "null" };
     let result = step.result.as_ref().map_or(none, |json| &json.text);
     html! {

@@ -7,7 +7,7 @@ use crate::kit::component::{self, name, none};
 use crate::kit::view::View;
 use crate::kit::words::{counted, number};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::Reason;
 use proto::steadfast::jobs::v1::{Client, Clients, Job, JobState, Queue, Search};
 
@@ -58,7 +58,7 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
     .await)
 }
 
-fn facts(queue: &Queue, clients: &Clients) -> Markup {
+fn facts(queue: &Queue, clients: &Clients) -> Html {
     let settings = queue.settings.clone().unwrap_or_default();
     let readers = clients.clients.iter().filter(|client| !client.is_worker).count();
     html! {
@@ -73,7 +73,7 @@ fn facts(queue: &Queue, clients: &Clients) -> Markup {
 }
 
 /// A job only knows the name of its worker, and several workers can have the same one.
-fn connected(workers: &[&Client], active: &[Job]) -> Markup {
+fn connected(workers: &[&Client], active: &[Job]) -> Html {
     let has = |name: &String| active.iter().filter(|job| job.worker.as_ref() == Some(name)).count();
     html! {
         table.cards {
@@ -92,7 +92,7 @@ fn connected(workers: &[&Client], active: &[Job]) -> Markup {
     }
 }
 
-fn jobs(view: &View, active: &[Job]) -> Markup {
+fn jobs(view: &View, active: &[Job]) -> Html {
     html! {
         table.cards {
             thead { tr { th { "Job" } th { "Worker" } th.r { "Active for" } th.r { "Lock expires" } } }

@@ -9,7 +9,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::counted;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::enums::v1::IndexedValueType as Type;
 use proto::temporal::api::operatorservice::v1::{
     AddSearchAttributesRequest, ListSearchAttributesRequest, RemoveSearchAttributesRequest,
@@ -41,7 +41,7 @@ pub(crate) async fn list(view: &View) -> Result<Attributes, Failure> {
     Ok(view.call(request).await?.custom_attributes.into_iter().collect())
 }
 
-pub(super) fn table(view: &View, attributes: &Attributes) -> Markup {
+pub(super) fn table(view: &View, attributes: &Attributes) -> Html {
     html! {
         div.head {
             h2 { "Search attributes" } " "

@@ -12,7 +12,7 @@ use crate::kit::listing::{from_hex, next_page};
 use crate::kit::view::{View, segment};
 use crate::kit::words::{span, span_text};
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::enums::v1::NamespaceState;
 use proto::temporal::api::workflowservice::v1::{
     DescribeNamespaceResponse, ListNamespacesRequest, RegisterNamespaceRequest,
@@ -55,7 +55,7 @@ async fn list(view: View, typed: Typed) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::Namespaces, "Namespaces", main).show(&view).await)
 }
 
-fn line(view: &View, namespace: &DescribeNamespaceResponse) -> Markup {
+fn line(view: &View, namespace: &DescribeNamespaceResponse) -> Html {
     let info = namespace.namespace_info.clone().unwrap_or_default();
     let retention = namespace
         .config

@@ -6,7 +6,7 @@ use crate::kit::component::problem::advice;
 use crate::kit::view::View;
 use crate::kit::words::{counted, span, span_text};
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     DescribeStorageRequest, DescribeStorageResponse, EndGracePeriodRequest, StorageKind,
 };
@@ -75,7 +75,7 @@ pub(super) async fn question(
 }
 
 /// Says that a shorter retention waits. `report` is that of the namespace.
-pub(super) fn notice(view: &View, report: &DescribeStorageResponse) -> Markup {
+pub(super) fn notice(view: &View, report: &DescribeStorageResponse) -> Html {
     html! {
         @for waiting in &report.problems {
             section.why.is-warn id="grace-period" {

@@ -8,7 +8,7 @@ use crate::kit::listing::count;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number, span};
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::DescribeStorageRequest;
 use proto::temporal::api::enums::v1::ArchivalState;
 use proto::temporal::api::namespace::v1::{NamespaceConfig, UpdateNamespaceInfo};
@@ -98,7 +98,7 @@ pub(super) async fn save(view: View, mut typed: Typed) -> Result<Response, Failu
 }
 
 /// Without a cold store, there is nothing to choose, unless the namespace still asks for an archive.
-fn archival(typed: &Typed, has_cold_store: bool) -> Markup {
+fn archival(typed: &Typed, has_cold_store: bool) -> Html {
     let help = match has_cold_store {
         true => {
             "The archive is in the cold store. Deleting a workflow does not remove it from there."

@@ -5,7 +5,7 @@ use crate::kit::component::form::{Typed, buttons};
 use crate::kit::component::role::scope;
 use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{GetEndpointCallersRequest, SetEndpointCallersRequest};
 
 use super::{LIST, read};
@@ -17,7 +17,7 @@ async fn callers(view: &View, endpoint: &str) -> Result<Vec<String>, Failure> {
 }
 
 /// The callers, for the list of endpoints. `address` is the endpoint's page.
-pub(super) async fn cell(view: &View, endpoint: &str, address: &str) -> Markup {
+pub(super) async fn cell(view: &View, endpoint: &str, address: &str) -> Html {
     let Ok(callers) = callers(view, endpoint).await else { return html! {} };
     html! {
         @if callers.is_empty() { span.soft { "no other namespace" } }

@@ -3,12 +3,12 @@
 use crate::kit::account::SERVER_READ;
 use crate::kit::view::View;
 use crate::kit::words::{span, span_text, time};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ClusterProblem, DescribeClusterRequest, OtherSite, Sites};
 
 use super::{short, state};
 
-pub(super) fn shown(view: &View, sites: &Sites) -> Markup {
+pub(super) fn shown(view: &View, sites: &Sites) -> Html {
     let guard = span_text(span(sites.guard.as_ref()));
     html! {
         p {
@@ -31,7 +31,7 @@ pub(super) fn shown(view: &View, sites: &Sites) -> Markup {
     }
 }
 
-fn row(view: &View, other: &OtherSite) -> Markup {
+fn row(view: &View, other: &OtherSite) -> Html {
     html! {
         tr {
             td.all { @if other.name.is_empty() { "The other site" } @else { span.id { (other.name) } } }

@@ -1,6 +1,6 @@
 //! One tile for each kind of work: whether it is well, how much is open, and what has ended in the last hours.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, ListProblemsResponse, Problem, StatisticsPoint};
 
 use super::problems::Severity;
@@ -64,7 +64,7 @@ impl Tile {
         view: &View,
         found: &ListProblemsResponse,
         points: &[StatisticsPoint],
-    ) -> Markup {
+    ) -> Html {
         let (title, path) = self.kind.title_and_path();
         let ended = Vec::from_iter(points.iter().map(|point| self.kind.ended(point)));
         let total = in_words(ended.iter().fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1)));
@@ -82,7 +82,7 @@ impl Tile {
         }
     }
 
-    fn state(&self, found: &ListProblemsResponse) -> Markup {
+    fn state(&self, found: &ListProblemsResponse) -> Html {
         let problems = Vec::from_iter(
             found.problems.iter().filter(|it| needs_attention(it) && self.kind.has(it)),
         );

@@ -10,7 +10,7 @@ use crate::kit::view::View;
 use crate::kit::words::number;
 use futures_util::future::join;
 use jiff::SignedDuration;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     Function, ListFunctionsRequest, ListProblemsResponse, StatisticsPoint,
 };
@@ -75,7 +75,7 @@ impl OtherKinds {
         view: &View,
         found: &ListProblemsResponse,
         points: &[StatisticsPoint],
-    ) -> Markup {
+    ) -> Html {
         // These charts show counts, and not rates. So they can have the five minutes that are not over.
         let points = Series::hours(points, view.now, SignedDuration::ZERO);
         let queues = self.queues.as_deref().unwrap_or_default();
@@ -96,7 +96,7 @@ fn jobs(
     queues: &[Queue],
     found: &ListProblemsResponse,
     points: &[StatisticsPoint],
-) -> Markup {
+) -> Html {
     let figures = [
         ("Waiting", sum(queues, waiting)),
         ("Active", sum(queues, |counts| counts.active)),
@@ -124,7 +124,7 @@ fn function_runs(
     has_counts: bool,
     found: &ListProblemsResponse,
     points: &[StatisticsPoint],
-) -> Markup {
+) -> Html {
     let figures = [
         ("Open", found.running_function_count),
         ("Stuck", found.stuck_function_count),
@@ -144,11 +144,11 @@ fn function_runs(
     }
 }
 
-fn head(title: &str, list: &str, count: usize) -> Markup {
+fn head(title: &str, list: &str, count: usize) -> Html {
     html! { div.head.kind { h2 { (title) } @if count > ROWS_MAX { a.end href=(list) { "All " (count) } } } }
 }
 
-fn now(figures: &[(&str, i64)]) -> Markup {
+fn now(figures: &[(&str, i64)]) -> Html {
     html! {
         div {
             p.head { b { "Now" } }
@@ -163,7 +163,7 @@ fn chart(
     what: &str,
     points: &[StatisticsPoint],
     count: fn(&StatisticsPoint) -> i64,
-) -> Markup {
+) -> Html {
     let total = number(points.iter().map(count).sum());
     let values: Vec<_> = points.iter().map(|point| count(point) as f64).collect();
     let class = if end == "Failed" { "is-bad" } else { "" };
@@ -181,7 +181,7 @@ fn held_back(function: &Function) -> i64 {
 }
 
 /// Functions with stuck runs come first, then those with failed ones, then the busiest.
-fn function_table(view: &View, functions: &[Function]) -> Markup {
+fn function_table(view: &View, functions: &[Function]) -> Html {
     let mut functions: Vec<_> = functions.iter().collect();
     functions.sort_by_key(|it| {
         Reverse((it.stuck_count, it.failed_count, it.running_count, it.completed_count))

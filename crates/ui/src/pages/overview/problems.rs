@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ClusterProblem, Level, Problem};
 use runbooks::Runbook;
 
@@ -58,11 +58,11 @@ pub(super) struct Row {
     id: u64,
     severity: Severity,
     count: i64,
-    what: Markup,
+    what: Html,
     error: String,
     since: Option<Timestamp>,
-    action: Markup,
-    explanation: Markup,
+    action: Html,
+    explanation: Html,
 }
 
 impl Row {
@@ -125,7 +125,7 @@ impl Row {
         }
     }
 
-    fn shown(&self, view: &View) -> Markup {
+    fn shown(&self, view: &View) -> Html {
         let style = self.severity.style();
         html! {
             tbody id={ "problem-" (self.id) } {
@@ -150,7 +150,7 @@ fn hash(value: &impl Hash) -> u64 {
 }
 
 /// The most severe come first, and among those, the ones that affect the most work.
-pub(super) fn table(view: &View, label: &str, mut rows: Vec<Row>) -> Markup {
+pub(super) fn table(view: &View, label: &str, mut rows: Vec<Row>) -> Html {
     rows.sort_by_key(|row| (row.severity, Reverse(row.count)));
     html! {
         @if !rows.is_empty() {

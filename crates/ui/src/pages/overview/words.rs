@@ -1,6 +1,6 @@
 //! A problem in the few words that a row has room for.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Level, Problem, Reason};
 
 use crate::kit::component::name;
@@ -42,7 +42,7 @@ pub(super) fn fault_and_remedy(problem: &Problem) -> Option<(&'static str, &'sta
 }
 
 /// The work that has it, such as "job queue mail". `None` if it is not about one type, queue or function.
-pub(super) fn subject(problem: &Problem) -> Option<Markup> {
+pub(super) fn subject(problem: &Problem) -> Option<Html> {
     let recurring = problem.recurring.as_ref().map_or("", |key| &key.id);
     let names = [
         ("schedule", recurring),

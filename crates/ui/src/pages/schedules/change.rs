@@ -8,7 +8,7 @@ use crate::kit::view::View;
 use crate::kit::words::{counted, wire_time};
 use axum::response::{IntoResponse, Redirect, Response};
 use jiff::{SignedDuration, Timestamp};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     ChangeRecurringWorkRequest, RecurringAction, RecurringKey, RecurringKind, RecurringWork,
     RunOutcome,
@@ -179,7 +179,7 @@ async fn target(view: &View, key: RecurringKey, range: Option<[Timestamp; 2]>) -
     Target { key, work, runs }
 }
 
-fn affected(view: &View, action: Action, targets: &[Target]) -> Markup {
+fn affected(view: &View, action: Action, targets: &[Target]) -> Html {
     html! {
         table.cards {
             thead {
@@ -213,7 +213,7 @@ fn affected(view: &View, action: Action, targets: &[Target]) -> Markup {
     }
 }
 
-fn fields(action: Action, typed: &Typed, keys: &[RecurringKey]) -> Markup {
+fn fields(action: Action, typed: &Typed, keys: &[RecurringKey]) -> Html {
     let are_schedules = keys.iter().all(|key| key.kind() == RecurringKind::Schedule);
     let mut overlaps = vec![("", "As the schedule says")];
     overlaps.extend(OVERLAPS.iter().map(|(_, name, text, _)| (*name, *text)));

@@ -1,7 +1,7 @@
 //! The server's records of crontabs: where each file is, who runs it, and its lines.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, Crontab, ListCrontabsRequest, Problem};
 
 use crate::frame::{MenuItem, Page};
@@ -41,7 +41,7 @@ pub(super) async fn list(view: View) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::Schedules, "Crontabs", main).show(&view).await)
 }
 
-fn row(view: &View, crontab: &Crontab, problems: &[&Problem]) -> Markup {
+fn row(view: &View, crontab: &Crontab, problems: &[&Problem]) -> Html {
     html! {
         tr {
             td { a href=(view.link(["crontabs", &crontab.name])) { b { (name::short(&crontab.name, 60)) } } }
@@ -53,7 +53,7 @@ fn row(view: &View, crontab: &Crontab, problems: &[&Problem]) -> Markup {
     }
 }
 
-fn state(crontab: &Crontab, problems: &[&Problem]) -> Markup {
+fn state(crontab: &Crontab, problems: &[&Problem]) -> Html {
     html! {
         @if !problems.is_empty() { (st(&style(Condition::Stuck), "Has a problem")) }
         @else if crontab.runners.is_empty() { (st(&style(Condition::Waiting), "No runner")) }
@@ -61,7 +61,7 @@ fn state(crontab: &Crontab, problems: &[&Problem]) -> Markup {
     }
 }
 
-fn files(crontab: &Crontab) -> Markup {
+fn files(crontab: &Crontab) -> Html {
     html! {
         @for file in &crontab.files {
             p {
@@ -95,7 +95,7 @@ pub(super) async fn show(view: View) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::Schedules, format!("{}, crontab", crontab.name), main).show(&view).await)
 }
 
-fn lines(view: &View, crontab: &Crontab) -> Markup {
+fn lines(view: &View, crontab: &Crontab) -> Html {
     html! {
         h2.head { "Lines" }
         @if crontab.lines.is_empty() { p.soft { "None." } } @else {

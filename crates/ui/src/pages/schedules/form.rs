@@ -6,7 +6,7 @@ use crate::kit::listing::{from_hex, to_hex};
 use crate::kit::view::View;
 use crate::kit::words::time;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::common::v1::{Payload, WorkflowType};
 use proto::temporal::api::enums::v1::ScheduleOverlapPolicy as Overlap;
 use proto::temporal::api::schedule::v1::schedule_action::Action;
@@ -253,7 +253,7 @@ async fn page(view: &View, existing: Option<(&str, &Schedule)>, typed: &Typed) -
     Page::new(MenuItem::Schedules, title, main).show(view).await
 }
 
-fn rules_help() -> Markup {
+fn rules_help() -> Html {
     html! {
         "One rule on each line: " code { "every 15 minutes" } ", " code { "Monday to Friday at 05:30" }
         ", or minute, hour, day, month and weekday, such as " code { "30 5 * * 1-5" } "."

@@ -7,7 +7,7 @@ use crate::kit::component::{count, name, recurring, st};
 use crate::kit::view::View;
 use crate::kit::words::{counted, span_text, time};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, RecurringRun, RunOutcome};
 use proto::steadfast::jobs::v1::{Job, JobState};
 use proto::temporal::api::common::v1::WorkflowExecution;
@@ -65,7 +65,7 @@ impl Present {
     }
 
     /// How things stand with an open run, and since when it runs.
-    fn progress(&self, run: &RecurringRun) -> (Markup, Option<Timestamp>) {
+    fn progress(&self, run: &RecurringRun) -> (Html, Option<Timestamp>) {
         match self.job(run) {
             Some(job) => {
                 let (style, start) = (style_of_job(job), job.started_at);
@@ -85,7 +85,7 @@ impl Present {
 }
 
 /// `all` is the address of a list that may have older runs.
-pub(super) async fn section(view: &View, runs: &[RecurringRun], all: &str) -> Markup {
+pub(super) async fn section(view: &View, runs: &[RecurringRun], all: &str) -> Html {
     let present = Present::read(view, runs).await;
     html! {
         section.flow id="runs" data-live {
@@ -103,7 +103,7 @@ pub(super) async fn section(view: &View, runs: &[RecurringRun], all: &str) -> Ma
     }
 }
 
-fn row(view: &View, run: &RecurringRun, present: &Present) -> Markup {
+fn row(view: &View, run: &RecurringRun, present: &Present) -> Html {
     let due =
         time(run.due_time.as_ref()).map_or_else(|| "unknown".to_owned(), |due| view.when(due));
     let is_removed = present.is_removed_job(run);

@@ -9,7 +9,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{number, span_text, time};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     CrontabPlace, ListRecurringWorkRequest, RecurringKind, RecurringWork, RunOutcome,
 };
@@ -136,7 +136,7 @@ pub(super) async fn list(view: View, values: Values) -> Result<Response, Failure
     Ok(Page::new(MenuItem::Schedules, title, main).show(&view).await)
 }
 
-fn search(path: &str, choice: Choice<'_>) -> Markup {
+fn search(path: &str, choice: Choice<'_>) -> Html {
     html! {
         form.row action=(path) {
             @if !choice.show.is_empty() { (hidden([("show", choice.show)])) }
@@ -151,8 +151,8 @@ fn search(path: &str, choice: Choice<'_>) -> Markup {
     }
 }
 
-fn tabs(path: &str, choice: Choice<'_>, problems: i64) -> Markup {
-    let tab = |show: &'static str, text: Markup| {
+fn tabs(path: &str, choice: Choice<'_>, problems: i64) -> Html {
+    let tab = |show: &'static str, text: Html| {
         let address = Choice { show, ..choice }.values().after(path);
         html! { a.is-warn href=(address) aria-current=[(show == choice.show).then_some("page")] { (text) } }
     };
@@ -165,7 +165,7 @@ fn tabs(path: &str, choice: Choice<'_>, problems: i64) -> Markup {
     }
 }
 
-fn table(view: &View, rows: &[RecurringWork]) -> Markup {
+fn table(view: &View, rows: &[RecurringWork]) -> Html {
     html! {
         form action=(view.link(["change-schedules"])) {
             table.cards {
@@ -187,7 +187,7 @@ fn table(view: &View, rows: &[RecurringWork]) -> Markup {
     }
 }
 
-fn row(view: &View, work: &RecurringWork) -> Markup {
+fn row(view: &View, work: &RecurringWork) -> Html {
     let key = work.key.clone().unwrap_or_default();
     let address = recurring::address(view, &key);
     let last = work.health.as_ref().and_then(|health| health.last_run.as_ref());
@@ -222,7 +222,7 @@ fn row(view: &View, work: &RecurringWork) -> Markup {
     }
 }
 
-fn nothing(view: &View, choice: Choice<'_>) -> Markup {
+fn nothing(view: &View, choice: Choice<'_>) -> Html {
     let all = html! { a href=(view.link(["schedules"])) { "Show all" } };
     match choice.show {
         _ if choice.is_search() => none("Nothing matches", all),

@@ -18,7 +18,7 @@ use crate::kit::api::Failure;
 use crate::kit::component::count;
 use crate::kit::view::View;
 use crate::kit::words::time;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{DescribeRecurringWorkRequest, RecurringKey, RecurringWork};
 use proto::temporal::api::schedule::v1::Schedule;
 use proto::temporal::api::schedule::v1::schedule_action::Action;
@@ -77,7 +77,7 @@ fn started(schedule: &Schedule) -> Option<&NewWorkflowExecutionInfo> {
 }
 
 /// The next time, and how long it takes: "03:15 in 2 min".
-fn next_run(view: &View, work: &RecurringWork) -> Markup {
+fn next_run(view: &View, work: &RecurringWork) -> Html {
     html! {
         @if let Some(at) = time(work.next_times.first()).filter(|_| !work.is_paused) {
             span.nw { (view.when(at)) } " " small.from.nw { (count::ago(view, at)) }
@@ -85,7 +85,7 @@ fn next_run(view: &View, work: &RecurringWork) -> Markup {
     }
 }
 
-fn last_success(view: &View, work: &RecurringWork) -> Markup {
+fn last_success(view: &View, work: &RecurringWork) -> Html {
     let at = work.health.as_ref().and_then(|health| time(health.last_success_time.as_ref()));
     html! {
         @if let Some(at) = at { span.nw { (view.when(at)) } " " small.from.nw { (count::ago(view, at)) } }

@@ -13,7 +13,7 @@ use crate::kit::words::{number, time};
 use jiff::civil::{Date, Weekday};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ToSpan};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{RecurringRun, RunOutcome};
 use proto::temporal::api::workflowservice::v1::DescribeScheduleResponse;
 
@@ -196,7 +196,7 @@ impl Month {
         Ok(())
     }
 
-    pub(super) fn shown(&self, view: &View) -> Markup {
+    pub(super) fn shown(&self, view: &View) -> Html {
         let [from, to] = weeks(self.first);
         let dates: Vec<Date> = from.series(1.day()).take_while(|date| *date <= to).collect();
         let path = view.address.split('?').next().unwrap_or_default();
@@ -235,7 +235,7 @@ impl Month {
         )
     }
 
-    fn cell(&self, view: &View, date: Date) -> Markup {
+    fn cell(&self, view: &View, date: Date) -> Html {
         let name = if date.month() == self.first.month() { "%-d" } else { "%-d %b" };
         let day = self.days.get(&date).cloned().unwrap_or_default();
         let is_counted = begin(date.tomorrow().unwrap_or(date), &view.zone) <= self.counted_until;
@@ -260,7 +260,7 @@ impl Month {
         }
     }
 
-    fn notes(&self, view: &View) -> Markup {
+    fn notes(&self, view: &View) -> Html {
         let [from, to] = weeks(self.first);
         html! {
             @for (date, forward) in &self.changes {

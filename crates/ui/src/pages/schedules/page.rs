@@ -9,7 +9,7 @@ use crate::kit::view::View;
 use crate::kit::words::{counted, number, span, span_text, time};
 use axum::response::Response;
 use due_times::options::catches_up_once;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{RecurringKey, RecurringKind};
 use proto::temporal::api::enums::v1::ScheduleOverlapPolicy as Overlap;
 use proto::temporal::api::schedule::v1::{Schedule, ScheduleInfo};
@@ -91,7 +91,7 @@ pub(super) const OVERLAPS: [(Overlap, &str, &str, &str); 6] = [
     (Overlap::AllowAll, "allow-all", "Run both", "Allow all: runs may overlap"),
 ];
 
-fn definition(view: &View, schedule: &Schedule, info: &ScheduleInfo) -> Markup {
+fn definition(view: &View, schedule: &Schedule, info: &ScheduleInfo) -> Html {
     let times = schedule.spec.clone().unwrap_or_default();
     let policies = schedule.policies.unwrap_or_default();
     let state = schedule.state.clone().unwrap_or_default();
@@ -136,7 +136,7 @@ fn catch_up(schedule: &Schedule) -> String {
     format!("of the due times that are at most {window} old, {which}")
 }
 
-fn starts(view: &View, started: &NewWorkflowExecutionInfo) -> Markup {
+fn starts(view: &View, started: &NewWorkflowExecutionInfo) -> Html {
     let queue = started.task_queue.as_ref().map_or("", |queue| &queue.name);
     let inputs = started.input.as_ref().map_or(&[][..], |input| &input.payloads);
     html! {

@@ -13,7 +13,7 @@ use crate::kit::view::View;
 use crate::kit::words::{span, time};
 use axum::response::Response;
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     ActionKind, Condition, ExplainExecutionRequest, Explanation, ListRecurringWorkRequest, Reason,
     RecurringKey, RecurringKind, RecurringState, RecurringWork, RunOutcome,
@@ -32,11 +32,11 @@ const NEXT_TIMES: usize = 5;
 /// What a kind adds to the page.
 #[derive(Default)]
 pub(super) struct Parts {
-    pub(super) buttons: Markup,
-    pub(super) notes: Markup,
+    pub(super) buttons: Html,
+    pub(super) notes: Html,
     /// Entries of a `dl`.
-    pub(super) definition: Markup,
-    pub(super) calendar: Markup,
+    pub(super) definition: Html,
+    pub(super) calendar: Html,
     /// The address of a list with all its runs.
     pub(super) all_runs: String,
 }
@@ -66,7 +66,7 @@ pub(super) async fn scheduler(view: View) -> Result<Response, Failure> {
     read_and_show(&view, &key, Parts { definition, all_runs, ..Parts::default() }).await
 }
 
-fn origin(title: &str, address: &str, id: &str) -> Markup {
+fn origin(title: &str, address: &str, id: &str) -> Html {
     html! { dt { (title) } dd { a href=(address) { (name::shown(id, 200)) } } }
 }
 
@@ -142,7 +142,7 @@ pub(super) async fn show(
     Page { cost, ..Page::new(MenuItem::Schedules, title, main) }.show(view).await
 }
 
-fn buttons(view: &View, key: &RecurringKey, work: &RecurringWork) -> Markup {
+fn buttons(view: &View, key: &RecurringKey, work: &RecurringWork) -> Html {
     html! {
         form method="post" action=(view.link(["change-schedules"])) {
             input type="hidden" name="do" value="run";
@@ -161,7 +161,7 @@ fn answer(
     key: &RecurringKey,
     work: &RecurringWork,
     mut explanation: Explanation,
-) -> Markup {
+) -> Html {
     match explanation.reason() {
         Reason::Unspecified | Reason::ScheduleWaits | Reason::RecurringWorkRemoved => {
             return html! { p.soft { (text(view, explanation.sentence.as_ref())) } };
@@ -195,7 +195,7 @@ fn backfill_of_missed(view: &View, key: &RecurringKey, work: &RecurringWork) -> 
     Some(values.after(&view.link(["change-schedules"])))
 }
 
-fn facts(view: &View, key: &RecurringKey, work: &RecurringWork) -> Markup {
+fn facts(view: &View, key: &RecurringKey, work: &RecurringWork) -> Html {
     let grace = work.health.as_ref().and_then(|health| health.grace_period.as_ref());
     html! {
         @if let Some(place) = &work.place {
@@ -212,7 +212,7 @@ fn facts(view: &View, key: &RecurringKey, work: &RecurringWork) -> Markup {
     }
 }
 
-fn next_runs(view: &View, work: &RecurringWork) -> Markup {
+fn next_runs(view: &View, work: &RecurringWork) -> Html {
     let times = work.next_times.iter().filter_map(|at| time(Some(at)));
     let times: Vec<Timestamp> = times.take(NEXT_TIMES).collect();
     html! {

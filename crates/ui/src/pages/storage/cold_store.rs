@@ -6,7 +6,7 @@ use crate::kit::component::chart::fine;
 use crate::kit::component::coloured_icon;
 use crate::kit::view::View;
 use crate::kit::words::{counted, span, span_text, time};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ColdStore, ColdTrouble, DescribeStorageResponse, PackPurpose};
 
 use super::bytes;
@@ -16,7 +16,7 @@ use super::usage::purpose;
 const UP_TO_DATE: Duration = Duration::from_secs(60);
 const UNREADABLE_MAX: usize = 10;
 
-pub(super) fn section(view: &View, report: &DescribeStorageResponse) -> Markup {
+pub(super) fn section(view: &View, report: &DescribeStorageResponse) -> Html {
     html! {
         section id="cold-store" {
             h2.head { "Cold store" }
@@ -29,7 +29,7 @@ pub(super) fn section(view: &View, report: &DescribeStorageResponse) -> Markup {
     }
 }
 
-fn state(view: &View, cold: &ColdStore) -> Markup {
+fn state(view: &View, cold: &ColdStore) -> Html {
     html! {
         dl.list {
             @for bucket in &cold.buckets {
@@ -45,7 +45,7 @@ fn state(view: &View, cold: &ColdStore) -> Markup {
     }
 }
 
-fn mover(view: &View, cold: &ColdStore) -> Markup {
+fn mover(view: &View, cold: &ColdStore) -> Html {
     let (behind, after) = (span(cold.behind.as_ref()), span(cold.after.as_ref()));
     let can_move = cold.obstacle.is_none() && cold.buckets.iter().all(|it| it.trouble.is_none());
     html! {
@@ -61,7 +61,7 @@ fn mover(view: &View, cold: &ColdStore) -> Markup {
     }
 }
 
-fn trouble(view: &View, trouble: &ColdTrouble) -> Markup {
+fn trouble(view: &View, trouble: &ColdTrouble) -> Html {
     html! {
         (coloured_icon("s-stuck", "is-warn")) " " (trouble.text) " "
         span.soft {
@@ -71,7 +71,7 @@ fn trouble(view: &View, trouble: &ColdTrouble) -> Markup {
     }
 }
 
-fn packs(cold: &ColdStore, report: &DescribeStorageResponse) -> Markup {
+fn packs(cold: &ColdStore, report: &DescribeStorageResponse) -> Html {
     let sums = |wanted: PackPurpose| {
         let all = report
             .namespaces

@@ -7,7 +7,7 @@ use crate::kit::component::icon;
 use crate::kit::view::View;
 use crate::kit::words::{span, span_text, time};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{DescribeStorageResponse, Growth, Outlook, SizeSample};
 
 use super::bytes;
@@ -18,7 +18,7 @@ const POINTS: i64 = 120;
 const FORECAST_MAX: Duration = Duration::from_secs(2 * 365 * 24 * 3600);
 
 /// The one sentence, if nothing is wrong.
-pub(super) fn outlook(report: &DescribeStorageResponse) -> Markup {
+pub(super) fn outlook(report: &DescribeStorageResponse) -> Html {
     let (class, shape) = match report.growth.as_ref().map(Growth::outlook) {
         Some(Outlook::NotGrowing) => ("is-ok", "s-ok"),
         _ => ("is-off", "i-info"),
@@ -38,7 +38,7 @@ pub(super) fn outlook(report: &DescribeStorageResponse) -> Markup {
     html! { section class={ "why " (class) } id="outlook" { p.why-say { (icon(shape)) span { (sentence) } } } }
 }
 
-fn growing(growth: &Growth) -> Markup {
+fn growing(growth: &Growth) -> Html {
     html! {
         b { "The database grows by " (bytes(growth.bytes_per_day)) " a day." } " "
         @match growth.full_in.as_ref().map(|it| span(Some(it))) {
@@ -49,7 +49,7 @@ fn growing(growth: &Growth) -> Markup {
     }
 }
 
-pub(super) fn section(view: &View, report: &DescribeStorageResponse) -> Markup {
+pub(super) fn section(view: &View, report: &DescribeStorageResponse) -> Html {
     let Some((database, growth)) = report.database.as_ref().zip(report.growth.as_ref()) else {
         return html! {};
     };

@@ -14,7 +14,7 @@ use crate::kit::component::{icon, runbook};
 use crate::kit::view::{View, segment};
 use crate::kit::words::size;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ClusterProblem, DescribeStorageRequest, DescribeStorageResponse};
 use proto::temporal::api::workflowservice::v1::DescribeNamespaceRequest;
 use runbooks::Runbook;
@@ -70,7 +70,7 @@ pub(crate) async fn problems(view: &View) -> Vec<ClusterProblem> {
     view.in_time(report).await.and_then(Result::ok).unwrap_or_default().problems
 }
 
-fn problem(problem: &ClusterProblem) -> Markup {
+fn problem(problem: &ClusterProblem) -> Html {
     let (class, shape) =
         if problem.is_critical { ("is-bad", "s-bad") } else { ("is-warn", "s-stuck") };
     html! {
@@ -86,7 +86,7 @@ fn problem(problem: &ClusterProblem) -> Markup {
     }
 }
 
-fn incomplete(report: &DescribeStorageResponse) -> Markup {
+fn incomplete(report: &DescribeStorageResponse) -> Html {
     html! {
         @if !report.error.is_empty() {
             p.note.is-warn role="status" { "Some figures are missing or old: " (full_stop(&report.error)) }

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use crate::kit::component::chart::bar;
 use crate::kit::view::{View, segment};
 use crate::kit::words::{counted, number, span, span_text, time};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{
     DescribeStorageResponse, KindUsage, NamespaceUsage, PackPurpose, StorageKind,
 };
@@ -21,7 +21,7 @@ pub(super) fn of_namespace(
     view: &View,
     report: &DescribeStorageResponse,
     config: &NamespaceConfig,
-) -> Markup {
+) -> Html {
     let usage = report.namespaces.iter().find(|usage| usage.namespace == view.namespace);
     let NamespaceUsage { mut kinds, packs, database_bytes, .. } =
         usage.cloned().unwrap_or_default();
@@ -60,7 +60,7 @@ fn fate(is_archived: bool, has_cold_store: bool, retention: &str) -> String {
     }
 }
 
-fn measured(view: &View, report: &DescribeStorageResponse) -> Markup {
+fn measured(view: &View, report: &DescribeStorageResponse) -> Html {
     html! {
         " " span.soft {
             @match time(report.measure_time.as_ref()) {
@@ -71,7 +71,7 @@ fn measured(view: &View, report: &DescribeStorageResponse) -> Markup {
     }
 }
 
-fn row(view: &View, usage: &KindUsage, all: i64) -> Markup {
+fn row(view: &View, usage: &KindUsage, all: i64) -> Html {
     let (name, page) = match usage.kind() {
         StorageKind::OpenWorkflows => ("Open workflows", Some("workflows")),
         StorageKind::ClosedWorkflows => ("Closed workflows", Some("workflows")),
@@ -96,11 +96,11 @@ fn row(view: &View, usage: &KindUsage, all: i64) -> Markup {
     }
 }
 
-fn about(is_estimate: bool) -> Markup {
+fn about(is_estimate: bool) -> Html {
     html! { @if is_estimate { span.soft title="An estimate from a sample" { "about " } } }
 }
 
-fn share(part: i64, all: i64, is_estimate: bool) -> Markup {
+fn share(part: i64, all: i64, is_estimate: bool) -> Html {
     html! { td.r.nw { (about(is_estimate)) (bytes(part)) span.wideonly { " " (bar(part as f64, all as f64)) } } }
 }
 
@@ -112,7 +112,7 @@ pub(super) fn purpose(purpose: PackPurpose) -> &'static str {
     }
 }
 
-pub(super) fn of_all(view: &View, report: &DescribeStorageResponse) -> Markup {
+pub(super) fn of_all(view: &View, report: &DescribeStorageResponse) -> Html {
     let all = report.namespaces.iter().map(|usage| usage.database_bytes).sum();
     let (shown, rest) = report.namespaces.split_at(report.namespaces.len().min(NAMESPACES_MAX));
     let sums = |usages: &[NamespaceUsage]| {
@@ -140,7 +140,7 @@ pub(super) fn of_all(view: &View, report: &DescribeStorageResponse) -> Markup {
     }
 }
 
-fn name(view: &View, namespace: &str) -> Markup {
+fn name(view: &View, namespace: &str) -> Html {
     html! {
         @if namespace.is_empty() { span.soft { "The server's own, and deleted namespaces" } }
         @else if namespace == view.namespace { b.id { (namespace) } }

@@ -14,7 +14,7 @@ use crate::kit::account::READ;
 use crate::kit::component::{icon, name};
 use crate::kit::view::View;
 use crate::kit::words::{counted, size, time};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ListStreamsRequest, StreamAddress, StreamInfo};
 use tokio::time::timeout;
 
@@ -81,7 +81,7 @@ impl Streams {
     }
 
     /// It is hidden without streams, so that the script can add one that appears later.
-    pub(crate) fn section(&self, view: &View) -> Markup {
+    pub(crate) fn section(&self, view: &View) -> Html {
         let List::Known(all) = &self.list else {
             return html! { div id="streams" data-live data-unknown hidden {} };
         };
@@ -93,7 +93,7 @@ impl Streams {
         }
     }
 
-    fn stream(&self, view: &View, info: &StreamInfo, is_unfolded: bool) -> Markup {
+    fn stream(&self, view: &View, info: &StreamInfo, is_unfolded: bool) -> Html {
         let query =
             address::query(&StreamAddress { name: name_of(info).to_owned(), ..self.owner.clone() });
         let messages = i64::try_from(info.messages).unwrap_or(i64::MAX);
@@ -167,7 +167,7 @@ mod tests {
         let streams = Streams::of(&view, StreamAddress::default()).await;
         assert_eq!((streams.version(), streams.are_late()), (String::new(), false));
         assert_eq!(
-            streams.section(&view).0,
+            streams.section(&view).into_string(),
             r#"<div id="streams" data-live data-unknown hidden></div>"#
         );
     }

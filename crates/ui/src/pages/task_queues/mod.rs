@@ -16,7 +16,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{number, span, span_text};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ListTaskQueuesRequest, Reason, TaskQueue};
 use proto::temporal::api::enums::v1::TaskQueueType;
 
@@ -92,7 +92,7 @@ async fn list(view: View) -> Result<Response, Failure> {
     Ok(Page::new(MenuItem::TaskQueues, title, main).show(&view).await)
 }
 
-fn table(view: &View, queues: &[Queue]) -> Markup {
+fn table(view: &View, queues: &[Queue]) -> Html {
     html! {
         table.cards {
             thead {
@@ -107,7 +107,7 @@ fn table(view: &View, queues: &[Queue]) -> Markup {
     }
 }
 
-fn line(view: &View, queue: &Queue) -> Markup {
+fn line(view: &View, queue: &Queue) -> Html {
     let is_unserved = queue.unserved().is_some();
     let [added, started] = queue.rates();
     html! {
@@ -127,7 +127,7 @@ fn line(view: &View, queue: &Queue) -> Markup {
 }
 
 /// How long the oldest task has waited. Coloured if there is no worker for it.
-pub(crate) fn oldest(queue: &Queue) -> Markup {
+pub(crate) fn oldest(queue: &Queue) -> Html {
     html! {
         @if queue.backlog() == 0 { span.soft { "none" } }
         @else if queue.unserved().is_some() { b.c.is-warn { (span_text(queue.oldest())) } }
@@ -179,7 +179,7 @@ async fn show(view: View) -> Result<Response, Failure> {
         .await)
 }
 
-fn parts_table(view: &View, queue: &Queue) -> Markup {
+fn parts_table(view: &View, queue: &Queue) -> Html {
     let settings = |kind: TaskQueueType| {
         let kind = settings::name(kind);
         Values::of([("type", kind)]).after(&view.link(["task-queues", &queue.name, "settings"]))

@@ -7,7 +7,7 @@ use crate::kit::component::{level_icon, name};
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::number;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Problem, Reason};
 use proto::steadfast::jobs::v1::{Counts, Queue};
 
@@ -21,12 +21,7 @@ pub(crate) fn waiting(counts: &Counts) -> u64 {
 }
 
 /// Queues with a problem come first, then those in which most jobs wait. `problems` are those of the namespace, the worst first.
-pub(crate) fn table(
-    view: &View,
-    queues: &[Queue],
-    problems: &[Problem],
-    rows_max: usize,
-) -> Markup {
+pub(crate) fn table(view: &View, queues: &[Queue], problems: &[Problem], rows_max: usize) -> Html {
     let worst = |queue: &Queue| problems.iter().find(|problem| problem.job_queue == queue.name);
     let mut rows: Vec<_> = queues
         .iter()
@@ -52,7 +47,7 @@ pub(crate) fn table(
     }
 }
 
-fn row(view: &View, queue: &Queue, counts: &Counts, problem: Option<&Problem>) -> Markup {
+fn row(view: &View, queue: &Queue, counts: &Counts, problem: Option<&Problem>) -> Html {
     let page = view.link(["job-queues", &queue.name]);
     html! {
         tr {

@@ -8,7 +8,7 @@ use crate::kit::listing::filter::quoted;
 use crate::kit::view::View;
 use crate::kit::words::{number, time};
 use jiff::{SignedDuration, Timestamp};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::TaskQueue;
 use proto::temporal::api::enums::v1::WorkerStatus as Status;
 use proto::temporal::api::worker::v1::{WorkerHeartbeat, WorkerSlotsInfo};
@@ -109,7 +109,7 @@ fn reported(report: &WorkerHeartbeat, now: Timestamp) -> Worker {
     }
 }
 
-pub(super) fn table(view: &View, workers: &[Worker]) -> Markup {
+pub(super) fn table(view: &View, workers: &[Worker]) -> Html {
     if workers.is_empty() {
         return none("No workers", &html! { "No worker has polled within the last minutes." });
     }
@@ -132,7 +132,7 @@ pub(super) fn table(view: &View, workers: &[Worker]) -> Markup {
     }
 }
 
-fn line(view: &View, worker: &Worker) -> Markup {
+fn line(view: &View, worker: &Worker) -> Html {
     let is_polling = worker.seen.is_some_and(|seen| view.now.duration_since(seen) < POLL);
     html! {
         tr {

@@ -3,7 +3,7 @@
 use crate::kit::component::{coloured_icon, icon, name, problem, runbook};
 use crate::kit::view::View;
 use crate::kit::words::{number, span, span_text, time};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Reason, TaskQueue};
 use runbooks::Runbook;
 use text::mistyped::similar;
@@ -14,7 +14,7 @@ use super::queue::{Queue, left, tasks};
 const QUEUES_MAX: usize = 20;
 
 /// The queue without a worker whose tasks wait longest, and the names of the others.
-pub(super) fn wrong(view: &View, queues: &[Queue]) -> Markup {
+pub(super) fn wrong(view: &View, queues: &[Queue]) -> Html {
     let mut unserved = queues.iter().filter(|queue| queue.unserved().is_some());
     let Some(first) = unserved.next() else { return html! {} };
     let others: Vec<&Queue> = unserved.take(QUEUES_MAX).collect();
@@ -33,7 +33,7 @@ pub(super) fn wrong(view: &View, queues: &[Queue]) -> Markup {
 }
 
 /// The queues that have workers, but none of the build that their tasks need. `only` names one queue.
-pub(super) async fn without_build(view: &View, only: Option<&str>) -> Markup {
+pub(super) async fn without_build(view: &View, only: Option<&str>) -> Html {
     let all = view.known_problems().await.map_or(&[][..], |found| &found.problems).iter();
     let all = all.filter(|it| it.reason() == Reason::NoWorkerOfBuild);
     let chosen = all.filter(|it| only.is_none_or(|name| it.task_queue == name));
@@ -44,7 +44,7 @@ pub(super) async fn without_build(view: &View, only: Option<&str>) -> Markup {
 }
 
 /// The queues whose workers do not keep up.
-pub(super) fn behind(view: &View, queues: &[Queue]) -> Markup {
+pub(super) fn behind(view: &View, queues: &[Queue]) -> Html {
     let behind: Vec<&Queue> =
         queues.iter().filter(|queue| queue.is_behind()).take(QUEUES_MAX).collect();
     html! {
@@ -65,7 +65,7 @@ pub(super) fn behind(view: &View, queues: &[Queue]) -> Markup {
 }
 
 /// What is wrong with a queue, if anything is. `all` are the queues of the namespace.
-pub(super) fn one(view: &View, queue: &Queue, all: &[Queue]) -> Markup {
+pub(super) fn one(view: &View, queue: &Queue, all: &[Queue]) -> Html {
     let Some(part) = queue.unserved() else { return html! {} };
     let (since, last) = left(part);
     let waited = span(part.backlog_age.as_ref());
@@ -127,7 +127,7 @@ pub(super) fn one(view: &View, queue: &Queue, all: &[Queue]) -> Markup {
 }
 
 /// Whether workers poll something else by mistake.
-fn others(view: &View, queue: &Queue, part: &TaskQueue, all: &[Queue]) -> Markup {
+fn others(view: &View, queue: &Queue, part: &TaskQueue, all: &[Queue]) -> Html {
     // Numbers tell queues apart: shard-1 and shard-2.
     let without_digits = |name: &str| name.replace(|c: char| c.is_ascii_digit(), "");
     let differs = |other: &&Queue| without_digits(&other.name) != without_digits(&queue.name);

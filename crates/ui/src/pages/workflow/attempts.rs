@@ -8,7 +8,7 @@ use crate::kit::payloads::AnyMessage;
 use crate::kit::view::View;
 use crate::kit::words::{number, span_text, time};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ActivityAttempt, Condition, ListActivityAttemptsRequest};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::failure::v1::Failure;
@@ -204,7 +204,7 @@ pub(crate) fn table(
     view: &View,
     attempts: &[ActivityAttempt],
     next: Option<(i32, Timestamp)>,
-) -> Markup {
+) -> Html {
     let when =
         |attempt: &ActivityAttempt| time(attempt.started_time.as_ref()).map(|time| view.when(time));
     html! {
@@ -246,7 +246,7 @@ pub(crate) fn table(
     }
 }
 
-fn outcome(line: &Alike<'_>) -> Markup {
+fn outcome(line: &Alike<'_>) -> Html {
     let (attempt, count) = (line.first, line.count);
     match line.failure.map(sdk_failures::failure::origin) {
         Some(failure) => html! {

@@ -1,6 +1,6 @@
 //! The input of a run, and its result or the cause of its failure.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::history::v1::HistoryEvent;
@@ -13,7 +13,7 @@ use crate::kit::view::View;
 
 const ROOM: usize = 16_000;
 
-pub(super) fn section(view: &View, workflow: &Workflow) -> Markup {
+pub(super) fn section(view: &View, workflow: &Workflow) -> Html {
     let room = Room::new(ROOM);
     let input = workflow
         .started()
@@ -41,12 +41,12 @@ fn data(
     data: &Payloads,
     event_id: i64,
     room: &Room,
-) -> Markup {
+) -> Html {
     let address = workflow.target.data(view, event_id, &title.to_lowercase());
     html! { section { div.flow { (figures(title, &data.payloads, &address, room)) } } }
 }
 
-fn result(view: &View, workflow: &Workflow, last: Option<&HistoryEvent>, room: &Room) -> Markup {
+fn result(view: &View, workflow: &Workflow, last: Option<&HistoryEvent>, room: &Room) -> Html {
     let none = |note, text| html! { section { (empty_figure("Result", note, text)) } };
     match last.and_then(|event| Some((event.event_id, event.attributes.as_ref()?))) {
         Some((id, Attributes::WorkflowExecutionCompletedEventAttributes(done))) => {

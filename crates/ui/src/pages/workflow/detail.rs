@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::kit::component::payload::{self, figures};
 use crate::kit::component::{count, execution_failure, style, workflow_address};
 use crate::kit::words::{span, span_text, time};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ActivityAttempt, Condition};
 use proto::temporal::api::common::v1::{Payload, RetryPolicy};
 
@@ -18,7 +18,7 @@ const SHORT_BYTES: usize = 200;
 /// This many values of a heartbeat are shown.
 const DETAILS_MAX: usize = 4;
 
-pub(super) fn show(timeline: &Timeline<'_>, step: &Step<'_>, tries: &[ActivityAttempt]) -> Markup {
+pub(super) fn show(timeline: &Timeline<'_>, step: &Step<'_>, tries: &[ActivityAttempt]) -> Html {
     let troubled = step.failure.is_some() || step.attempt > 1 || step.pending.is_some();
     if step.kind == Kind::Activity && troubled || !tries.is_empty() {
         return html! {
@@ -44,7 +44,7 @@ pub(super) fn show(timeline: &Timeline<'_>, step: &Step<'_>, tries: &[ActivityAt
 }
 
 /// The lines that the code of a step or an activity has logged.
-pub(super) fn log(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
+pub(super) fn log(timeline: &Timeline<'_>, step: &Step<'_>) -> Html {
     let id = match (&step.recorded, step.kind) {
         (Some(recorded), _) => recorded.call.to_string(),
         (None, Kind::Activity | Kind::LocalActivity) => step.id.to_owned(),
@@ -53,7 +53,7 @@ pub(super) fn log(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
     timeline.log.of_step(timeline.view, &step.name, &id)
 }
 
-fn sentence(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
+fn sentence(timeline: &Timeline<'_>, step: &Step<'_>) -> Html {
     let view = timeline.view;
     let by = |word: &str| {
         html! {
@@ -102,12 +102,12 @@ fn data(
     payloads: &[Payload],
     event_id: i64,
     field: &str,
-) -> Markup {
+) -> Html {
     let address = timeline.target.data(timeline.view, event_id, field);
     figures(title, payloads, &address, &timeline.room)
 }
 
-fn input(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
+fn input(timeline: &Timeline<'_>, step: &Step<'_>) -> Html {
     let field = match step.kind {
         Kind::Update => "acceptedRequest.input.args",
         _ => "input",
@@ -115,13 +115,13 @@ fn input(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
     data(timeline, "Input", step.input, step.event_id, field)
 }
 
-fn result(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
+fn result(timeline: &Timeline<'_>, step: &Step<'_>) -> Html {
     let field = if step.kind == Kind::SdkStep { "details.result" } else { "result" };
     data(timeline, "Result", step.result, step.result_event_id, field)
 }
 
 /// What the activity said last, for example how far it has got.
-fn heartbeat(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
+fn heartbeat(timeline: &Timeline<'_>, step: &Step<'_>) -> Html {
     let Some(pending) = step.pending else { return html! {} };
     let details = pending.heartbeat_details.iter().flat_map(|details| &details.payloads);
     html! {
@@ -137,7 +137,7 @@ fn heartbeat(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
 }
 
 /// Buttons for an activity that has not ended.
-fn actions(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
+fn actions(timeline: &Timeline<'_>, step: &Step<'_>) -> Html {
     let page = |action: &str| timeline.target.page(timeline.view, ["activities", step.id, action]);
     html! {
         div.row.pad {
@@ -179,7 +179,7 @@ pub(crate) fn retries(policy: &RetryPolicy) -> String {
     format!("after {first}{grows}{most}{attempts}")
 }
 
-fn settings(step: &Step<'_>) -> Markup {
+fn settings(step: &Step<'_>) -> Html {
     if let Some(recorded) = &step.recorded {
         return html! {
             dl.list {

@@ -5,7 +5,7 @@ use crate::kit::listing::filter::quoted;
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{span_text, time};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Explanation};
 
 use super::Workflow;
@@ -47,7 +47,7 @@ fn start_again(view: &View, target: &Target, queue: &str) -> String {
         .after(&view.link(["start-workflow"]))
 }
 
-pub(super) fn header(view: &View, workflow: &Workflow) -> Markup {
+pub(super) fn header(view: &View, workflow: &Workflow) -> Html {
     let target = &workflow.target;
     let kind = workflow.kind();
     let paused = workflow.condition() == Condition::Paused;
@@ -97,7 +97,7 @@ fn of_type(view: &View, kind: &str) -> String {
     workflows_address(view, &format!("WorkflowType = {}", quoted(kind)))
 }
 
-pub(super) fn facts(view: &View, workflow: &Workflow) -> Markup {
+pub(super) fn facts(view: &View, workflow: &Workflow) -> Html {
     let info = &workflow.info;
     let attributes =
         info.search_attributes.iter().flat_map(|attributes| &attributes.indexed_fields);
@@ -152,7 +152,7 @@ pub(super) fn facts(view: &View, workflow: &Workflow) -> Markup {
 }
 
 /// The buttons for the next steps of the answer, in their order.
-pub(super) fn buttons(view: &View, target: &Target, explanation: &Explanation) -> Vec<Markup> {
+pub(super) fn buttons(view: &View, target: &Target, explanation: &Explanation) -> Vec<Html> {
     // If nothing is wrong, no button says "press me".
     let mut first = explanation.condition() != Condition::Waiting;
     let steps = explanation.next_steps.iter().map(|step| {
@@ -166,7 +166,7 @@ pub(super) fn buttons(view: &View, target: &Target, explanation: &Explanation) -
     steps.collect()
 }
 
-fn button(view: &View, target: &Target, action: &Action, class: &str) -> Markup {
+fn button(view: &View, target: &Target, action: &Action, class: &str) -> Html {
     let other = action.execution.as_ref().map(|execution| Target {
         id: execution.workflow_id.clone(),
         run_id: execution.run_id.clone(),

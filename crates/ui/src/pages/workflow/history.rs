@@ -9,7 +9,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number, size, span_text, time};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use prost::Message;
 use proto::steadfast::api::v1::{Explanation, link::Target as LinkTarget};
 use proto::temporal::api::enums::v1::{EventType, WorkflowTaskFailedCause};
@@ -155,7 +155,7 @@ impl<'a> History<'a> {
         options: &Values,
         length: i64,
         bytes: i64,
-    ) -> Markup {
+    ) -> Html {
         let find = options.raw("find");
         let all = options.raw("events") == "all";
         let show = |events: &str| options.changed(&[("events", events), ("before", "")], "history");
@@ -222,7 +222,7 @@ impl<'a> History<'a> {
         options: &Values,
         line: &Line<'_>,
         room: &Room,
-    ) -> Markup {
+    ) -> Html {
         let event = line.event;
         let at = time(event.event_time.as_ref());
         let open = options.parsed("event") == Some(event.event_id);
@@ -247,7 +247,7 @@ impl<'a> History<'a> {
         options: &Values,
         event: &HistoryEvent,
         room: &Room,
-    ) -> Markup {
+    ) -> Html {
         let fields = fields(event);
         let simple = |value: &Value| !matches!(value, Value::Data(_) | Value::Failure(_));
         let here = |id: i64| self.lines.iter().any(|line| line.event.event_id == id);

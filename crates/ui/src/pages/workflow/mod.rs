@@ -30,7 +30,7 @@ use crate::kit::words::{number, time};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, ExplainExecutionRequest, Explanation};
 use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::history::v1::{HistoryEvent, WorkflowExecutionStartedEventAttributes};
@@ -246,7 +246,7 @@ async fn timeline_section(
     workflow: &Workflow,
     options: &Values,
     found: &Steps<'_>,
-) -> Markup {
+) -> Html {
     let name = options.raw("name");
     let shown = || found.all.iter().filter(|step| name.is_empty() || step.name == name);
     let pending = shown().filter(|step| step.is_pending()).count();

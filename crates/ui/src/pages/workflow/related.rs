@@ -2,7 +2,7 @@
 
 use crate::kit::component::{name, payload};
 use crate::kit::view::View;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::DescribeEventRequest;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use serde_json::Value;
@@ -14,7 +14,7 @@ use crate::kit::component::found;
 const VALUES_MAX: usize = 50;
 
 /// Nothing if there is no such work.
-pub(super) async fn section(view: &View, workflow: &Workflow) -> Markup {
+pub(super) async fn section(view: &View, workflow: &Workflow) -> Html {
     let (rule, event_id) = starter(workflow).unzip();
     let event = async {
         let request =

@@ -6,7 +6,7 @@ use crate::kit::component::{
 use crate::kit::listing::filter::quoted;
 use crate::kit::view::View;
 use crate::kit::words::counted;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::history::v1::HistoryEvent;
@@ -18,12 +18,7 @@ use super::steps::{Kind, Step, Steps};
 const CHILDREN_MAX: usize = 10;
 const ID_MAX: usize = 200;
 
-pub(super) fn side(
-    view: &View,
-    workflow: &Workflow,
-    steps: &Steps<'_>,
-    related: &Markup,
-) -> Markup {
+pub(super) fn side(view: &View, workflow: &Workflow, steps: &Steps<'_>, related: &Html) -> Html {
     html! {
         div.flow id="side" data-live {
             (markdown::details(workflow.user_metadata()))
@@ -50,7 +45,7 @@ fn next_run(event: &HistoryEvent) -> &str {
     }
 }
 
-fn relations(view: &View, workflow: &Workflow, steps: &Steps<'_>) -> Markup {
+fn relations(view: &View, workflow: &Workflow, steps: &Steps<'_>) -> Html {
     let info = &workflow.info;
     let target = &workflow.target;
     let children: Vec<_> = steps.all.iter().filter(|step| step.kind == Kind::Child).collect();
@@ -99,7 +94,7 @@ fn relations(view: &View, workflow: &Workflow, steps: &Steps<'_>) -> Markup {
             }
         }
     };
-    let above = |execution: &WorkflowExecution, word: &str, below: Markup| {
+    let above = |execution: &WorkflowExecution, word: &str, below: Html| {
         html! {
             li {
                 (icon("k-child")) " " a href=(other(execution)) { (text::cut(&execution.workflow_id, ID_MAX)) } " "
@@ -132,7 +127,7 @@ fn relations(view: &View, workflow: &Workflow, steps: &Steps<'_>) -> Markup {
     }
 }
 
-fn child_line(view: &View, child: &Step<'_>) -> Markup {
+fn child_line(view: &View, child: &Step<'_>) -> Html {
     let style = style(if child.condition == Condition::Unspecified {
         Condition::Running
     } else {
@@ -148,7 +143,7 @@ fn child_line(view: &View, child: &Step<'_>) -> Markup {
 }
 
 /// Buttons that ask the workflow's code. The script replaces them with what the code itself offers.
-pub(super) fn queries(view: &View, workflow: &Workflow) -> Markup {
+pub(super) fn queries(view: &View, workflow: &Workflow) -> Html {
     let page = workflow.target.page(view, ["query"]);
     html! {
         section id="queries" data-load=[workflow.has_workers.then_some(&page)] {

@@ -4,7 +4,7 @@ use crate::kit::component::{count, st, style};
 use crate::kit::view::View;
 use crate::kit::words::time;
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, Explanation, Level};
 
 /// The state in words: "Running, but stuck for 41 min", "Failed at 01:46:54".
@@ -13,9 +13,9 @@ pub(crate) fn state(
     condition: Condition,
     explanation: Option<&Explanation>,
     close: Option<Timestamp>,
-) -> Markup {
+) -> Html {
     let style = style(condition);
-    let said = |words: Markup| st(&style, html! { span { (words) } });
+    let said = |words: Html| st(&style, html! { span { (words) } });
     if let Some(close) = close {
         return said(html! { (style.word) " at " (view.when(close)) });
     }

@@ -10,7 +10,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::{counted, number, span_text, time};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ActivityAttempt, Condition};
 
 use super::attempts::{Attempts, key as attempts_key, took};
@@ -48,7 +48,7 @@ pub(super) fn span_of(step: &Step<'_>) -> Option<std::time::Duration> {
 }
 
 /// A shape at one moment.
-pub(crate) fn mark(x: f64, class: &str, path: &str, path_class: &str, title: &str) -> Markup {
+pub(crate) fn mark(x: f64, class: &str, path: &str, path_class: &str, title: &str) -> Html {
     html! {
         svg x=(percent(x)) y="16" overflow="visible" class=(class) {
             path class=[(!path_class.is_empty()).then_some(path_class)] d=(path) {}
@@ -61,7 +61,7 @@ pub(crate) const CROSS: &str = "m-3.5-3.5 7 7m0-7-7 7";
 const DIAMOND: &str = "M0-5 5 0 0 5-5 0z";
 pub(crate) const HOURGLASS: &str = "M-4-5H4L-4 5H4z";
 
-pub(crate) fn bar(from: f64, to: f64, class: &str, title: &str) -> Markup {
+pub(crate) fn bar(from: f64, to: f64, class: &str, title: &str) -> Html {
     html! {
         rect class=(class) x=(percent(from)) width=(percent((to - from).max(0.05))) y="11" height="10" {
             title { (title) }
@@ -97,7 +97,7 @@ impl Timeline<'_> {
         Axis::new(moments, self.end(), self.options.raw("scale") == "true")
     }
 
-    pub(crate) fn show(&self) -> Markup {
+    pub(crate) fn show(&self) -> Html {
         let axis = self.axis();
         html! {
             div.tl tabindex="0" aria-label="Steps on a time axis" {
@@ -124,7 +124,7 @@ impl Timeline<'_> {
         }
     }
 
-    fn grid(&self, axis: &Axis) -> Markup {
+    fn grid(&self, axis: &Axis) -> Html {
         let when = self.view.when(self.end());
         let end = match self.close {
             Some(_) => format!("ended {when}"),
@@ -145,7 +145,7 @@ impl Timeline<'_> {
         }
     }
 
-    fn code_row(&self, axis: &Axis) -> Markup {
+    fn code_row(&self, axis: &Axis) -> Html {
         let runs = self.code.completed.len() + self.code.failed.len();
         let ran = counted(runs as i64, "time");
         let failed = !self.code.failed.is_empty();
@@ -193,7 +193,7 @@ impl Timeline<'_> {
         }
     }
 
-    fn group_row(&self, axis: &Axis, steps: &[Step<'_>]) -> Markup {
+    fn group_row(&self, axis: &Axis, steps: &[Step<'_>]) -> Html {
         let Some(first) = steps.first() else { return html! {} };
         let last = steps.last().map_or(first.start, |step| step.start);
         let failed = steps.iter().filter(|step| step.has_failed()).count();
@@ -242,7 +242,7 @@ impl Timeline<'_> {
         }
     }
 
-    fn instants(&self, axis: &Axis, steps: &[Step<'_>]) -> Markup {
+    fn instants(&self, axis: &Axis, steps: &[Step<'_>]) -> Html {
         let places: BTreeSet<_> =
             steps.iter().map(|step| (axis.x(step.start) / MARK).round() as i64).collect();
         let update = steps.first().is_some_and(|step| step.kind == Kind::Update);
@@ -250,7 +250,7 @@ impl Timeline<'_> {
     }
 
     /// How many ended in each part of the axis, and crosses for those that failed.
-    fn columns(&self, axis: &Axis, steps: &[Step<'_>]) -> Markup {
+    fn columns(&self, axis: &Axis, steps: &[Step<'_>]) -> Html {
         let mut columns = [0_u32; COLUMNS];
         let mut crosses = BTreeSet::new();
         for step in steps {
@@ -277,7 +277,7 @@ impl Timeline<'_> {
         }
     }
 
-    fn step_row(&self, axis: &Axis, step: &Step<'_>) -> Markup {
+    fn step_row(&self, axis: &Axis, step: &Step<'_>) -> Html {
         let id = anchor(step);
         let style = style(step.condition);
         // A row has a colour only if somebody should look at it.
@@ -332,7 +332,7 @@ impl Timeline<'_> {
             && chosen.is_some_and(|chosen| std::ptr::eq(*chosen, step))
     }
 
-    fn word(&self, step: &Step<'_>) -> Markup {
+    fn word(&self, step: &Step<'_>) -> Html {
         let attempts = counted(i64::from(step.attempt), "attempt");
         let lasted = span_of(step).map(span_text).unwrap_or_default();
         html! {
@@ -365,7 +365,7 @@ impl Timeline<'_> {
         }
     }
 
-    fn timer(&self, axis: &Axis, step: &Step<'_>) -> Markup {
+    fn timer(&self, axis: &Axis, step: &Step<'_>) -> Html {
         let from = axis.x(step.start);
         let (to, title, shape) = match (step.end, step.expires) {
             (Some(end), _) => {
@@ -384,7 +384,7 @@ impl Timeline<'_> {
         }
     }
 
-    fn plain(&self, axis: &Axis, step: &Step<'_>, class: &str) -> Markup {
+    fn plain(&self, axis: &Axis, step: &Step<'_>, class: &str) -> Html {
         let end = step.end.unwrap_or(self.end());
         let title = format!(
             "{} {}",
@@ -398,7 +398,7 @@ impl Timeline<'_> {
         }
     }
 
-    fn activity(&self, axis: &Axis, step: &Step<'_>, attempts: &[ActivityAttempt]) -> Markup {
+    fn activity(&self, axis: &Axis, step: &Step<'_>, attempts: &[ActivityAttempt]) -> Html {
         let at = |wire: &Option<proto::Timestamp>| time(wire.as_ref()).map(|time| axis.x(time));
         let gaps = attempts
             .windows(2)
@@ -493,8 +493,8 @@ pub(super) fn hint(step: &Step<'_>) -> String {
 }
 
 /// What the marks mean.
-fn key() -> Markup {
-    let entries: [(&str, Markup); 7] = [
+fn key() -> Html {
+    let entries: [(&str, Html); 7] = [
         ("completed", html! { rect.is-ok x="2" y="3" width="22" height="8" {} }),
         ("attempt failed", key_mark("is-bad", CROSS, "x")),
         ("backoff", html! { line.gap.is-off x1="0" x2="28" y1="7" y2="7" {} }),
@@ -509,7 +509,7 @@ fn key() -> Markup {
     html! { p.key { @for (name, shape) in entries { span { svg.track aria-hidden="true" { (shape) } (name) } } } }
 }
 
-pub(crate) fn key_mark(class: &str, path: &str, path_class: &str) -> Markup {
+pub(crate) fn key_mark(class: &str, path: &str, path_class: &str) -> Html {
     html! {
         svg x="14" y="7" overflow="visible" class=(class) {
             path class=[(!path_class.is_empty()).then_some(path_class)] d=(path) {}

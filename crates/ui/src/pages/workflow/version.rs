@@ -5,7 +5,7 @@ use crate::kit::api::Failure;
 use crate::kit::component::run_log::RunLog;
 use crate::kit::view::View;
 use axum::response::IntoResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionResponse;
 
 use super::target::Target;
@@ -43,7 +43,7 @@ fn is_open(description: &DescribeWorkflowExecutionResponse) -> bool {
     description.workflow_execution_info.as_ref().is_some_and(|info| info.close_time.is_none())
 }
 
-pub(super) fn marker(view: &View, workflow: &Workflow) -> Markup {
+pub(super) fn marker(view: &View, workflow: &Workflow) -> Html {
     let address = workflow.target.page(view, ["version"]);
     let streams = match &workflow.streams {
         // No answer has this text, so the page is read again.

@@ -7,7 +7,7 @@ use crate::kit::listing::list::List;
 use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::number;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::enums::v1::IndexedValueType;
 
 use super::counts::groups;
@@ -33,7 +33,7 @@ const CUSTOM_MAX: usize = 3;
 const VALUES_MAX: usize = 12;
 
 /// "Add: type status started …"
-pub(super) fn links(path: &str, list: &List, custom: &Attributes) -> Markup {
+pub(super) fn links(path: &str, list: &List, custom: &Attributes) -> Html {
     let address = |attribute: &str| list.first_page().values().with("add", attribute).after(path);
     let names = || custom.keys();
     html! {
@@ -50,7 +50,7 @@ pub(super) fn links(path: &str, list: &List, custom: &Attributes) -> Markup {
 }
 
 /// "Columns…": each entry adds a column or removes it.
-pub(super) fn columns(path: &str, list: &List, custom: &Attributes) -> Markup {
+pub(super) fn columns(path: &str, list: &List, custom: &Attributes) -> Html {
     const SYSTEM: [&str; 3] =
         ["TemporalWorkerDeploymentVersion", "TemporalScheduledById", "BuildIds"];
     let names = custom.keys().map(String::as_str).chain(SYSTEM);
@@ -73,7 +73,7 @@ pub(super) fn columns(path: &str, list: &List, custom: &Attributes) -> Markup {
 }
 
 /// The values of the attribute that the visitor wants to add, and a field for another one.
-pub(super) async fn form(view: &View, list: &List, attribute: &str, custom: &Attributes) -> Markup {
+pub(super) async fn form(view: &View, list: &List, attribute: &str, custom: &Attributes) -> Html {
     let is_known =
         SYSTEM.iter().any(|(_, other)| *other == attribute) || custom.contains_key(attribute);
     if !is_known {

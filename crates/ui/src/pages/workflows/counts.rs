@@ -6,7 +6,7 @@ use crate::kit::listing::list::List;
 use crate::kit::listing::{self, STUCK, count_of, status_tab};
 use crate::kit::view::View;
 use crate::kit::words::number;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::workflowservice::v1::CountWorkflowExecutionsRequest;
 
@@ -114,7 +114,7 @@ pub(crate) async fn count(view: &View, query: String) -> Option<i64> {
     view.in_time(listing::count(view, query)).await?.ok()
 }
 
-pub(super) fn tabs(path: &str, list: &List, counts: Option<&Counts>) -> Markup {
+pub(super) fn tabs(path: &str, list: &List, counts: Option<&Counts>) -> Html {
     let filter = Filter::read(&list.query);
     let base = without_status(&list.query);
     let current = current(&filter);

@@ -15,7 +15,7 @@ use crate::kit::view::View;
 use crate::kit::words::number;
 use axum::response::{IntoResponse, Redirect, Response};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::work_type::Name;
 use proto::steadfast::api::v1::{
     ListSavedViewsRequest, SavedView, SummarizeWorkflowsRequest, WorkflowSummary,
@@ -163,15 +163,15 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
 }
 
 /// The charts of the workflow type to which the filter limits the list.
-async fn charts(view: &View, list: &List) -> Markup {
+async fn charts(view: &View, list: &List) -> Html {
     match Filter::read(&list.query).value_of("WorkflowType") {
         Some(name) => trend::strip(view, Name::WorkflowType(name)).await,
-        None => Markup::default(),
+        None => Html::default(),
     }
 }
 
 /// The task queues without a worker, with how many workflows wait there: the cause for most of the list.
-async fn without_worker(view: &View) -> Markup {
+async fn without_worker(view: &View) -> Html {
     let problems = view.known_problems().await.map_or(&[][..], |found| &found.problems);
     let queues: Vec<_> = problems.iter().filter(|problem| lacks_worker(problem)).collect();
     html! {
@@ -241,7 +241,7 @@ async fn extra(view: &View, list: &List, rows: &[WorkflowExecutionInfo]) -> Extr
 }
 
 /// Workflows that were started after the visitor has opened the page. The script asks for their number.
-async fn new_ones(view: &View, list: &List, since: Option<Timestamp>) -> Markup {
+async fn new_ones(view: &View, list: &List, since: Option<Timestamp>) -> Html {
     let count = match since {
         Some(since) => {
             let filter = Filter::read(&list.query).and(format!("StartTime > '{since}'"));
@@ -267,7 +267,7 @@ fn filter_form(
     list: &List,
     refusal: Option<&Refusal>,
     known: &ListExtras,
-) -> Markup {
+) -> Html {
     let filter = Filter::read(&list.query);
     // The form keeps what the address says besides the filter.
     let others = list.first_page().values();
@@ -312,9 +312,9 @@ fn rows_form(
     found: &ListWorkflowExecutionsResponse,
     extra: &Extra,
     known: &ListExtras,
-    new: &Markup,
-    missing: Option<&Markup>,
-) -> Markup {
+    new: &Html,
+    missing: Option<&Html>,
+) -> Html {
     let total = known.counts.as_ref().and_then(|counts| counts.total(list));
     let certain = known.counts.as_ref().is_some_and(|counts| !counts.with_children);
     let rows = &found.executions;
@@ -359,7 +359,7 @@ fn rows_form(
 }
 
 /// Says why there is nothing, and what to do.
-async fn missing(view: &View, list: &List) -> Markup {
+async fn missing(view: &View, list: &List) -> Html {
     let path = view.link(["workflows"]);
     let filter = Filter::read(&list.query);
     if list.hides_children() {

@@ -6,7 +6,7 @@ use crate::kit::listing::filter::{Comparison, Filter, quoted};
 use crate::kit::listing::list::List;
 use crate::kit::view::View;
 use crate::kit::words::{number, span_text};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::workflowservice::v1::ListWorkflowExecutionsRequest;
 use text::mistyped::similar;
 
@@ -73,7 +73,7 @@ impl Refusal {
         Self { text: first + characters.as_str(), suggestion: None }
     }
 
-    pub(super) fn show(&self, path: &str, list: &List) -> Markup {
+    pub(super) fn show(&self, path: &str, list: &List) -> Html {
         html! {
             small.err id="f-err" {
                 (self.text)
@@ -142,7 +142,7 @@ fn replaced(query: &str, word: &str, other: &str) -> String {
 }
 
 /// Names the right type if the filter has one that does not exist.
-pub(super) async fn other_type(view: &View, list: &List, filter: &Filter) -> Option<Markup> {
+pub(super) async fn other_type(view: &View, list: &List, filter: &Filter) -> Option<Html> {
     let asked = filter.conditions.iter().enumerate().find_map(|(index, condition)| {
         let comparison = Comparison::read(condition)?;
         (comparison.name == "WorkflowType" && comparison.operator == "=")

@@ -6,7 +6,7 @@ use crate::kit::component::name;
 use crate::kit::listing::list::{List, Sort};
 use crate::kit::view::View;
 use crate::kit::words::number;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::SavedView;
 
 /// The list that a saved view shows.
@@ -27,7 +27,7 @@ pub(super) fn tabs(
     list: &List,
     saved: &[SavedView],
     total: Option<i64>,
-) -> Markup {
+) -> Html {
     let current = |view: &List| is_shown(view, list).then_some("page");
     let shown = |count: Option<i64>| html! { @if let Some(count) = count { " " span.soft { (number(count)) } } };
     let is_saved = saved.iter().any(|saved| is_shown(&self::list(saved), list));
@@ -54,7 +54,7 @@ pub(super) fn tabs(
 }
 
 /// The form that saves or deletes a view, if the address asks for one.
-pub(super) fn forms(view: &View, list: &List, typed: &Typed, saved: &[SavedView]) -> Markup {
+pub(super) fn forms(view: &View, list: &List, typed: &Typed, saved: &[SavedView]) -> Html {
     let path = view.link(["workflows"]);
     let kept = list.first_page().values();
     let help = "Keeps the filter, the order and the columns for everyone in this namespace. Replaces a view of the same name.";

@@ -1,7 +1,7 @@
 //! A short help for writing filters.
 
 use crate::kit::listing::list::List;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Examples, and what each finds.
 const EXAMPLES: [(&str, &str); 15] = [
@@ -32,7 +32,7 @@ const EXAMPLES: [(&str, &str); 15] = [
 ];
 
 /// Each example leads to its list.
-pub(super) fn help(path: &str, list: &List) -> Markup {
+pub(super) fn help(path: &str, list: &List) -> Html {
     html! {
         section.box.flow id="syntax" {
             div.row {

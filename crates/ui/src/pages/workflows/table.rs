@@ -7,7 +7,7 @@ use crate::kit::listing::filter::{Comparison, Filter};
 use crate::kit::listing::list::List;
 use crate::kit::view::View;
 use crate::kit::words::{span_between, time};
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, WorkflowSummary};
 use proto::temporal::api::common::v1::{Payload, WorkflowExecution};
 use proto::temporal::api::enums::v1::IndexedValueType;
@@ -42,7 +42,7 @@ pub(super) fn table(
     rows: &[WorkflowExecutionInfo],
     extra: &Extra,
     attributes: &Attributes,
-) -> Markup {
+) -> Html {
     // With one type in the filter, the column would say the same in each row.
     let Filter { conditions, order, .. } = Filter::read(&list.query);
     let has_type = conditions
@@ -101,7 +101,7 @@ fn heading(
     column: &str,
     descending: bool,
     class: &str,
-) -> Markup {
+) -> Html {
     let sort = list.sort.as_ref().filter(|sort| sort.column == column);
     let direction = sort.map(|sort| if sort.descending { "descending" } else { "ascending" });
     let class = if column == "ExecutionDuration" { "r" } else { class };
@@ -126,7 +126,7 @@ fn row<'a>(
     index: usize,
     with_type: bool,
     columns: impl Iterator<Item = (&'a String, &'a bool)>,
-) -> Markup {
+) -> Html {
     let WorkflowExecution { workflow_id, run_id } = row.execution.clone().unwrap_or_default();
     let summary = extra.summaries.get(index);
     let condition =
@@ -186,7 +186,7 @@ fn children_text(count: i64) -> String {
 }
 
 /// Where a workflow is now, or how it ended.
-fn step(summary: &WorkflowSummary) -> Markup {
+fn step(summary: &WorkflowSummary) -> Html {
     let WorkflowSummary { step, detail, .. } = summary;
     html! {
         @if !step.is_empty() { b { (name::shown(step, SHOWN)) } }

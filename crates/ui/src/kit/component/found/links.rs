@@ -3,7 +3,7 @@
 use crate::kit::component::name;
 use crate::kit::view::View;
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{FindWorkRequest, FoundWork, WorkKind};
 
 use super::{address, conditions, is_counter, noun, state};
@@ -20,7 +20,7 @@ const LINKS_MAX: usize = 3;
 pub(crate) async fn linked(
     view: &View,
     texts: impl IntoIterator<Item = String>,
-) -> Vec<(String, Markup)> {
+) -> Vec<(String, Html)> {
     linked_by_keys(view, texts.into_iter().map(|text| (String::new(), text)).collect()).await
 }
 
@@ -29,7 +29,7 @@ pub(crate) async fn linked(
 pub(crate) async fn linked_by_keys(
     view: &View,
     values: Vec<(String, String)>,
-) -> Vec<(String, Markup)> {
+) -> Vec<(String, Html)> {
     let mut asked: Vec<(String, String)> = Vec::new();
     for (key, text) in values {
         let is_new = asked.iter().all(|(_, other)| *other != text);

@@ -2,7 +2,7 @@
 
 pub(crate) mod links;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, FoundWork, WorkKind};
 use proto::temporal::api::common::v1::WorkflowExecution;
 
@@ -70,7 +70,7 @@ pub(crate) fn address(view: &View, work: &FoundWork, text: &str) -> String {
 }
 
 /// The state as all pages show it. Nothing if it has none.
-pub(crate) fn state(work: &FoundWork, conditions: Option<&Conditions>) -> Markup {
+pub(crate) fn state(work: &FoundWork, conditions: Option<&Conditions>) -> Html {
     let waiting = |word| st(&style(Condition::Waiting), word);
     match (work.state.as_str(), conditions) {
         ("", _) => html! {},

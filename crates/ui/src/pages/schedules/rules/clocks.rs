@@ -4,7 +4,7 @@ use crate::kit::component::form::Typed;
 use due_times::options::{self, ClockChanges};
 use due_times::search::Timetable;
 use jiff::Timestamp;
-use maud::Markup;
+use maud::Html;
 use proto::temporal::api::schedule::v1::ScheduleSpec;
 
 pub(crate) const NAME: &str = "clock-changes";
@@ -16,7 +16,7 @@ const CHOICES: [(Option<ClockChanges>, &str, &str); 3] = [
     (None, "unset", "Not chosen: follow the clock, and warn"),
 ];
 
-pub(crate) fn field(typed: &Typed) -> Markup {
+pub(crate) fn field(typed: &Typed) -> Html {
     let choices = CHOICES.map(|(_, value, text)| (value, text));
     typed.choice(
         NAME,

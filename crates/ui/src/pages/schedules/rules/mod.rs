@@ -14,7 +14,7 @@ use crate::kit::component::form::Typed;
 use crate::kit::view::View;
 use due_times::cron::{Cron, looks_like_field};
 use jiff::tz::TimeZone;
-use maud::{Markup, html};
+use maud::{Html, html};
 use text::typed::{self, Mistake};
 
 const FORMS: &str =
@@ -100,7 +100,7 @@ pub(super) fn cron_strings(typed: &mut Typed, saved: &str) -> Vec<String> {
 }
 
 /// The readings of each unclear rule, with their next times.
-pub(super) fn questions(view: &View, typed: &Typed, saved: &str) -> Markup {
+pub(super) fn questions(view: &View, typed: &Typed, saved: &str) -> Html {
     let zone = typed::zone(typed.get("zone")).unwrap_or(TimeZone::UTC);
     let (mut shown, mut open) = (Vec::new(), 0);
     for (index, (text, rule)) in all(typed, saved).into_iter().enumerate() {

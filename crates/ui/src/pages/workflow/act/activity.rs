@@ -9,7 +9,7 @@ use crate::kit::view::{IDENTITY, View, encoded};
 use crate::kit::words::{counted, span, time};
 use axum::http::Uri;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use prost::Message;
 use proto::FieldMask;
 use proto::steadfast::api::v1::Condition;
@@ -74,7 +74,7 @@ fn kind(activity: &PendingActivityInfo) -> String {
 }
 
 /// How things stand with the activity now.
-fn now(view: &View, activity: &PendingActivityInfo) -> Markup {
+fn now(view: &View, activity: &PendingActivityInfo) -> Html {
     html! {
         p.row {
             (condition::shown(steps::condition(activity)))

@@ -8,7 +8,7 @@ use crate::kit::view::View;
 use crate::kit::words::counted;
 use axum::http::Uri;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{done, page};
 use crate::pages::action::Action;
@@ -20,7 +20,7 @@ use crate::pages::workflow::{Workflow, state};
 const ROWS_MAX: usize = 15;
 const NAME_MAX: usize = 100;
 
-fn effect(action: Action, view: &View, target: &Target) -> Markup {
+fn effect(action: Action, view: &View, target: &Target) -> Html {
     let link = |page: &str, text: &str| html! { a href=(target.page(view, [page])) { (text) } };
     match action {
         Action::Cancel => html! {
@@ -85,7 +85,7 @@ async fn show(
 }
 
 /// What is open, and what is done already.
-fn affected(view: &View, workflow: &Workflow, action: Action) -> Markup {
+fn affected(view: &View, workflow: &Workflow, action: Action) -> Html {
     let found = steps(&workflow.events, Some(&workflow.description));
     let (open, done): (Vec<Step<'_>>, Vec<Step<'_>>) =
         found.all.into_iter().partition(Step::is_pending);
@@ -136,7 +136,7 @@ fn affected(view: &View, workflow: &Workflow, action: Action) -> Markup {
     }
 }
 
-fn line(row: &Row<'_>) -> Markup {
+fn line(row: &Row<'_>) -> Html {
     let Some(step) = row.steps().last() else { return html! {} };
     let many = row.steps().len();
     html! {

@@ -10,7 +10,7 @@ use crate::kit::payloads::AnyMessage;
 use crate::kit::values::Values;
 use crate::kit::view::{View, encoded};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{ActionKind, ExplainExecutionRequest};
 use proto::temporal::api::common::v1::{Payload, Payloads};
 use proto::temporal::api::enums::v1::UpdateWorkflowExecutionLifecycleStage as Stage;
@@ -365,7 +365,7 @@ pub(super) async fn query(view: View, target: Target, values: Values) -> Respons
 }
 
 /// The part that the page of the workflow shows, too.
-fn section(page: &str, metadata: &Metadata) -> Markup {
+fn section(page: &str, metadata: &Metadata) -> Html {
     html! {
         section id="queries" {
             h2 { "Queries" }
@@ -385,7 +385,7 @@ fn section(page: &str, metadata: &Metadata) -> Markup {
     }
 }
 
-fn answered(view: &View, name: &str, answer: &[Payload]) -> Markup {
+fn answered(view: &View, name: &str, answer: &[Payload]) -> Html {
     let note = format!("answered at {}", view.when(view.now));
     let Some(payload) = answer.first() else {
         return empty_figure(&text::cut(name, NAME_MAX), &note, "It answered nothing.");

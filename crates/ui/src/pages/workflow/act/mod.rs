@@ -11,7 +11,7 @@ use crate::kit::account::{READ, WRITE};
 use crate::kit::component::form::Typed;
 use crate::kit::view::View;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::target::Target;
 use crate::frame::{MenuItem, Page};
@@ -49,9 +49,9 @@ async fn page(
     view: &View,
     target: Option<&Target>,
     title: &str,
-    effect: &Markup,
+    effect: &Html,
     typed: &Typed,
-    form: &Markup,
+    form: &Html,
 ) -> Response {
     let main = html! {
         p.crumb {

@@ -10,7 +10,7 @@ use crate::kit::values::Values;
 use crate::kit::view::View;
 use crate::kit::words::counted;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::steadfast::api::v1::{Condition, PreviewContinuationRequest};
 use proto::temporal::api::enums::v1::{EventType, ResetReapplyExcludeType as Exclude};
 use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
@@ -168,7 +168,7 @@ pub(super) async fn show(view: View, target: Target, typed: Typed) -> Result<Res
 }
 
 /// What is safer than a reset. Nothing for a run that has not failed.
-async fn safer_way(view: &View, target: &Target) -> Markup {
+async fn safer_way(view: &View, target: &Target) -> Html {
     let request = PreviewContinuationRequest {
         namespace: view.namespace.clone(),
         workflow_id: target.id.clone(),
@@ -192,14 +192,14 @@ async fn safer_way(view: &View, target: &Target) -> Markup {
     }
 }
 
-fn radio(event_id: i64, chosen: i64, name: &str) -> Markup {
+fn radio(event_id: i64, chosen: i64, name: &str) -> Html {
     html! {
         input type="radio" name="event" value=(event_id) aria-label={ "Before " (name) } checked[event_id == chosen];
     }
 }
 
 /// Steps that began together have one point, so only the first of them can be chosen.
-fn rows(view: &View, point: &Point<'_>, chosen: i64) -> Markup {
+fn rows(view: &View, point: &Point<'_>, chosen: i64) -> Html {
     html! {
         @if point.steps.is_empty() {
             tr aria-selected=[(point.event_id == chosen).then_some("true")] {
@@ -226,7 +226,7 @@ fn rows(view: &View, point: &Point<'_>, chosen: i64) -> Markup {
     }
 }
 
-fn outcome(step: &Step<'_>) -> Markup {
+fn outcome(step: &Step<'_>) -> Html {
     let style = style(step.condition);
     let failure = step.failure.filter(|_| step.condition != Condition::Completed);
     let cause = failure.map(|failure| execution_failure::kind(execution_failure::root(failure)));
@@ -236,7 +236,7 @@ fn outcome(step: &Step<'_>) -> Markup {
 }
 
 /// What runs again, in a sentence.
-fn summary(steps: &[Step<'_>], event_id: i64) -> Markup {
+fn summary(steps: &[Step<'_>], event_id: i64) -> Html {
     let again: Vec<_> = steps
         .iter()
         .filter(|step| step.decided > 0 && fate(step, event_id) == Fate::RunsAgain)

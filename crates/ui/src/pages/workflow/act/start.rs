@@ -6,7 +6,7 @@ use crate::kit::component::form::{Typed, buttons, once, request_id, span_field};
 use crate::kit::view::View;
 use crate::kit::words::counted;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use proto::temporal::api::common::v1::{Payload, WorkflowType};
 use proto::temporal::api::enums::v1::WorkflowIdConflictPolicy;
 use proto::temporal::api::history::v1::WorkflowExecutionStartedEventAttributes;
@@ -117,7 +117,7 @@ async fn show(view: &View, source: &Source, typed: &Typed) -> Response {
     page(view, source.target.as_ref(), title, &effect(view, source), typed, &form).await
 }
 
-fn effect(view: &View, source: &Source) -> Markup {
+fn effect(view: &View, source: &Source) -> Html {
     html! {
         @match &source.target {
             Some(target) => p.note {
@@ -142,7 +142,7 @@ async fn open_run(view: &View, id: &str) -> Option<Target> {
 }
 
 /// The buttons for an id that is in use. The harmless one comes first, so the Enter key never terminates.
-fn replace(view: &View, running: &Target, back: &str) -> Markup {
+fn replace(view: &View, running: &Target, back: &str) -> Html {
     html! {
         p.note.is-bad {
             b { a.id href=(running.address(view)) { (text::cut(&running.id, NAME_MAX)) } " is still running." }
@@ -157,7 +157,7 @@ fn replace(view: &View, running: &Target, back: &str) -> Markup {
     }
 }
 
-async fn pollers(view: &View, queue: &str) -> Markup {
+async fn pollers(view: &View, queue: &str) -> Html {
     if queue.is_empty() {
         return html! {};
     }
