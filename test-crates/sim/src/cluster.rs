@@ -151,6 +151,11 @@ impl Cluster {
         scheduler::kill(node.endpoint.process);
     }
 
+    pub(crate) fn has_starting_node(&self) -> bool {
+        let mut nodes = (0..NODES).filter_map(|number| self.node(number));
+        nodes.any(|node| scheduler::is_alive(node.endpoint.process) && node.api.lock().is_none())
+    }
+
     pub(crate) fn process(&self, number: usize) -> Option<ProcessId> {
         self.node(number).map(|node| node.endpoint.process)
     }

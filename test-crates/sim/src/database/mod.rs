@@ -20,6 +20,7 @@ mod writer;
 use std::sync::Arc;
 
 use cassandra::simulated::SimulatedTables;
+use futures_util::FutureExt;
 use steadfast::server::TransportError;
 use store::site::SiteName;
 
@@ -119,6 +120,11 @@ impl Database {
     /// For checks, which no fault reaches.
     pub(crate) fn data(&self) -> Arc<dyn store::Store> {
         self.tables.lock().data.clone()
+    }
+
+    pub(crate) fn has_stored_time(&self) -> bool {
+        let stored = self.data().meta_get(clock::SystemClock::KEY).now_or_never();
+        matches!(stored, Some(Ok(Some(_))))
     }
 
     pub(crate) fn closed_runs(&self) -> ClosedRuns {

@@ -48,8 +48,7 @@ impl Aging {
             kinds.extend([(ARCHIVED, ARCHIVED), (LASTING, LASTING), (LASTING, ERASED)]);
             clients.spawn(Arc::clone(&self).operate(until));
         }
-        // A node doubts the time before its first start, and keeps what has closed then for an hour.
-        sleep(2 * scheduler::clock_offset_max()).await;
+        self.outwait_first_starts(until).await;
         // Its run would expire during the checks of a cold store.
         if self.cluster.cold_store.is_none() {
             let sdk = self.client(BRIEF);
@@ -79,6 +78,19 @@ impl Aging {
             sleep(chance::one_of(&[0, 20, 300, 700])).await;
         }
         while clients.join_next().await.is_some() {}
+    }
+
+    /// A node that finds no stored time doubts all time before its start, and keeps what has closed then for an hour. So runs
+    /// close only after a time is stored, and after the starts that may have missed it. No model sees Cassandra's stored time.
+    async fn outwait_first_starts(&self, until: Millis) {
+        let database = &self.cluster.database;
+        while !database.is_cassandra() && !database.has_stored_time() && scheduler::now() < until {
+            sleep(50).await;
+        }
+        while self.cluster.has_starting_node() && scheduler::now() < until {
+            sleep(50).await;
+        }
+        sleep(2 * scheduler::clock_offset_max()).await;
     }
 
     /// The checks that need the nodes which have had the faults: a start would make up for what they have missed.
