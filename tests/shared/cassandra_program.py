@@ -2,7 +2,6 @@
 
 import fcntl
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -12,6 +11,7 @@ from pathlib import Path
 _ROOT = Path(__file__).resolve().parents[2]
 _FILES = _ROOT / "tests/cassandra"
 _HOME = _ROOT / "target/programs/cassandra"
+_JAVA = _ROOT / "target/programs/java-17/bin/java"
 _COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
 CHEAP_JIT = ["-XX:TieredStopAtLevel=1", "-XX:ReservedCodeCacheSize=96m"]
 
@@ -25,13 +25,10 @@ def java_command() -> list[str]:
     return [_java(), f"@{_FILES}/java.options", "-cp", f"{libraries()}/*", f"-Dlogback.configurationFile={_FILES}/logback.xml"]
 
 
-@cache
 def _java() -> str:
-    home = os.environ.get("JAVA_HOME")
-    java = shutil.which(f"{home}/bin/java" if home else "java")
-    if not java or not re.search(r'version "17\b', subprocess.run([java, "-version"], check=False, capture_output=True, text=True).stderr):
-        raise CassandraError("Cassandra needs Java 17: apt-get install openjdk-17-jdk-headless, or set JAVA_HOME")
-    return java
+    if not _JAVA.exists():
+        raise CassandraError("Cassandra needs Java 17: cargo xtask setup cassandra")
+    return str(_JAVA)
 
 
 @cache

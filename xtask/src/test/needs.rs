@@ -41,16 +41,14 @@ const TOOLCHAINS: [Need; 3] = [
         Source::Manual("apt-get install build-essential, or xcode-select --install"),
     ),
     need(
-        "Node.js 20.19, 22.13, or 24 and newer, with npm",
-        r#"command -v npm && node -e '
-            const [major, minor] = process.versions.node.split(".").map(Number);
-            process.exit(major >= 24 || minor >= { 20: 19, 22: 13, 23: 5 }[major] ? 0 : 1)'"#,
+        "Node.js 26 or newer, with npm",
+        "command -v npm && node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)'",
         Source::Manual("brew install node, or see https://nodejs.org/en/download"),
     ),
     need(
-        "Python 3.11 or newer, with venv",
-        "python3 -c 'import ensurepip, sqlite3, ssl, sys, venv; sys.exit(sys.version_info < (3, 11))'",
-        Source::Manual("apt-get install python3-venv, or brew install python"),
+        "Python 3.15 or newer, with venv",
+        "python3 -c 'import ensurepip, sqlite3, ssl, sys, venv; sys.exit(sys.version_info < (3, 15))'",
+        Source::Manual("brew install python, or see https://www.python.org/downloads"),
     ),
 ];
 
@@ -129,11 +127,7 @@ pub(super) const WINE: Need = need(
     "command -v wine && command -v x86_64-w64-mingw32-gcc",
     system("wine wine64 gcc-mingw-w64-x86-64-win32", "wine-stable mingw-w64"),
 );
-pub(super) const JAVA: Need = need(
-    "java",
-    "javac --release 17 -version && command -v mvn",
-    system("default-jdk-headless maven", "openjdk maven"),
-);
+pub(super) const MAVEN: Need = need("maven", "command -v mvn", system("maven", "maven"));
 
 pub(super) const ACTIONLINT: Need =
     need("actionlint", "command -v actionlint", Source::Conda("actionlint=1.7.12"));
@@ -150,6 +144,9 @@ pub(super) const KUBECTL: Need =
     need("kubectl", "command -v kubectl", Source::Conda("kubernetes-client=1.34.3"));
 pub(crate) const MDBOOK: Need =
     need("mdbook", "mdbook --version | grep -F v0.5.", Source::Conda("mdbook=0.5.2"));
+/// Cassandra 5.0 runs on no newer Java. It is not on the PATH, so that the other suites keep the machine's version.
+pub(super) const JAVA_17: Need =
+    need("java-17", "test -x target/programs/java-17/bin/java", Source::Conda("openjdk=17.0.18"));
 /// n8n needs it. It is not on the PATH, so that the other suites keep the machine's version.
 pub(super) const NODE_24: Need =
     need("node-24", "test -x target/programs/node-24/bin/node", Source::Conda("nodejs=24.16.0"));
@@ -157,13 +154,6 @@ pub(super) const SEAWEEDFS: Need =
     need("weed", r#"command -v "$WEED""#, Source::Conda("seaweedfs=4.18"));
 pub(super) const TEMPORAL: Need =
     need("temporal", r#"command -v "$TEMPORAL""#, Source::Conda("temporalio-cli=1.7.0"));
-pub(super) const CROSS_TOOLCHAIN: Need = need(
-    "cross-toolchain",
-    "test -d target/programs/cross-toolchain/lib/rustlib/aarch64-apple-darwin",
-    Source::Conda(
-        "rust=1.93.1 rust-src=1.93.1 rust-std-aarch64-apple-darwin=1.93.1 rust-std-aarch64-unknown-linux-gnu=1.93.1",
-    ),
-);
 /// Python 3.12 crashes under Wine 8.
 pub(super) const WINDOWS_RUNTIMES: Need = need(
     "windows-runtimes",
@@ -180,10 +170,22 @@ pub(super) const CLIPPY: Need =
     need("clippy", "cargo clippy --version", Source::Command("rustup component add clippy"));
 pub(super) const RUSTFMT: Need =
     need("rustfmt", "cargo fmt --version", Source::Command("rustup component add rustfmt"));
+pub(super) const CROSS_TARGETS: Need = need(
+    "cross-targets",
+    r#"cd "$(rustc --print sysroot)/lib/rustlib" && ls aarch64-apple-darwin aarch64-unknown-linux-gnu x86_64-pc-windows-gnu"#,
+    Source::Command(
+        "rustup target add aarch64-apple-darwin aarch64-unknown-linux-gnu x86_64-pc-windows-gnu",
+    ),
+);
+pub(super) const JAVA: Need = need(
+    "java",
+    "javac --release 25 -version",
+    Source::Manual("brew install openjdk, or get JDK 25 from https://adoptium.net"),
+);
 pub(super) const GO: Need = need(
     "go",
     "go list -C samples/go -m",
-    Source::Manual("brew install go, or get Go 1.26 from https://go.dev/dl"),
+    Source::Manual("brew install go, or get Go 1.27 from https://go.dev/dl"),
 );
 pub(super) const HISTORY: Need =
     need("git-history", "git cat-file -e 30b8f571", Source::Manual("git fetch --unshallow"));

@@ -130,7 +130,7 @@ pub(super) const SUITES: &[Suite] = &[
          cargo doc --workspace --exclude steadfast-proto --lib --no-deps --document-private-items --quiet \
          --features tokio/test-util")
         .paths(&["{crates,test-crates}/*/src crates/*/proto"]),
-    suite("macos", Nightly, Background, &[LINUX, CROSS_TOOLCHAIN],
+    suite("macos", Nightly, Background, &[LINUX, CROSS_TARGETS],
         "tests/platforms/check-macos")
         .paths(&[PLATFORM, MANIFESTS, "test-crates/{conformance,crash,loadgen} test-crates/sim/src/{main,os}.rs tests/platforms/check-macos"]),
     suite("embedding", Nightly, Background, &[],
@@ -172,7 +172,7 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run pytest tests/deploy -n 2 -k 'not run_on_cassandra'")
         .paths(&["tests/deploy deploy/{archive,compose,helm,systemd} ops/prometheus Dockerfile .dockerignore .gitattributes .github README.md",
             "crates/steadfast/src/config docs/operate/{cluster,deployment}.md docs/reference/configuration.md"]),
-    suite("proxy", Nightly, Test, &[LINUX, NGINX, JAVA],
+    suite("proxy", Nightly, Test, &[LINUX, NGINX, JAVA, MAVEN],
         "tests/run node --test tests/proxy/*.test.js")
         .paths(&["tests/proxy crates/{access,net,tls-trust} crates/http-port/src/pages crates/ui/src/public_path.rs docs/operate/{reverse-proxy,sign-in}.md"]),
     suite("runbooks", Nightly, Test, &[LINUX, POSTGRES, TEMPORAL, OPENSSL, PROMETHEUS, SEAWEEDFS, CURL, JQ, SQLITE],
@@ -253,18 +253,18 @@ pub(super) const SUITES: &[Suite] = &[
     suite("go-java/functions", Nightly, Test, &[GO, POSTGRES],
         "tests/run pytest tests/functions -m nightly && tests/run pytest tests/functions --three-nodes -m nightly")
         .paths(&[FUNCTIONS, "tests/functions"]),
-    suite("go-java/replay", Nightly, Test, &[GO, JAVA],
+    suite("go-java/replay", Nightly, Test, &[GO, JAVA, MAVEN],
         "tests/run pytest tests/replay -m nightly")
         .paths(&["tests/replay crates/replay tests/sdk/{go/go.mod,java/pom.xml}"]),
-    suite("go-java/java", Nightly, Test, &[JAVA, POSTGRES, OPENSSL],
+    suite("go-java/java", Nightly, Test, &[JAVA, MAVEN, POSTGRES, OPENSSL],
         "tests/run --server tests/sdk/java/run && tests/run --three-nodes tests/sdk/java/run")
         .paths(&[WORKFLOWS, "tests/sdk/java crates/sdk-failures/src/java* crates/node/src/time_skipping crates/api/src/test_service*"]),
-    suite("go-java/samples", Nightly, Test, &[GO, JAVA, POSTGRES],
+    suite("go-java/samples", Nightly, Test, &[GO, JAVA, MAVEN, POSTGRES],
         "tests/run --server tests/samples go java && tests/run --three-nodes tests/samples go java \
          && gofmt -l samples/go | (! grep .) && go vet -C samples/go ./... \
          && mvn --quiet --batch-mode --file samples/java --activate-profiles lint")
         .paths(&["tests/samples samples/{go,java,run}"]),
-    suite("go-java/projects", Nightly, Test, &[GO, JAVA, CURL, PS],
+    suite("go-java/projects", Nightly, Test, &[GO, JAVA, MAVEN, CURL, PS],
         "tests/run pytest tests/start -m nightly")
         .paths(&["tests/start crates/steadfast/templates/{common,go,java} crates/steadfast/src/cli/{init,project}"]),
     suite("cluster/rust-sdk", Nightly, Exclusive, &[POSTGRES],
@@ -276,48 +276,48 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/prepare applications && tests/run --server node --test --test-concurrency=1 tests/applications/*.test.js")
         .paths(&[BULLMQ, "tests/applications"]),
     // Three replicas take both cores of a small machine.
-    suite("cassandra/stores", Nightly, Exclusive, &[LINUX, JAVA],
+    suite("cassandra/stores", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN],
         "tests/run --cassandra cargo test --workspace --test stores --features steadfast/cassandra --target-dir target/cassandra \
          -- --ignored on_replicas::")
         .after(&CASSANDRA_STORES)
         .paths(&[REPLICAS, "crates/{cassandra,filter} crates/store/src/{*.rs,group} test-crates/{conformance,test-stores}"]),
-    suite("cassandra/operations", Nightly, Exclusive, &[LINUX, JAVA, POSTGRES, OPENSSL],
+    suite("cassandra/operations", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, POSTGRES, OPENSSL],
         "tests/cassandra/run pytest tests/cassandra -k 'not (test_outages or test_full_disks or test_growth)'")
         .after(&CASSANDRA_SERVER)
         .paths(&[REPLICAS, "tests/cassandra tests/operations/moved.py crates/{cassandra,transfer}"]),
-    suite("cassandra/faults", Nightly, Exclusive, &[LINUX, JAVA, POSTGRES, OPENSSL],
+    suite("cassandra/faults", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, POSTGRES, OPENSSL],
         "tests/cassandra/run pytest tests/cassandra -k 'test_outages or test_full_disks or test_growth'")
         .after(&CASSANDRA_SERVER)
         .paths(&[REPLICAS, "tests/cassandra tests/operations/scraping.py crates/cassandra"]),
-    suite("cassandra/chart", Nightly, Exclusive, &[LINUX, JAVA, HELM, OPENSSL],
+    suite("cassandra/chart", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, HELM, OPENSSL],
         "tests/cassandra/run pytest tests/deploy -k run_on_cassandra")
         .after(&CASSANDRA_SERVER)
         .paths(&[REPLICAS, "tests/deploy/{kubelet,programs,test_chart}.py deploy/helm"]),
-    suite("cassandra/wire", Nightly, Exclusive, &[LINUX, JAVA, TEMPORAL, OPENSSL],
+    suite("cassandra/wire", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, TEMPORAL, OPENSSL],
         "tests/cassandra/run --cassandra --three-nodes pytest tests/wire -n 4 --dist worksteal -m 'not (own_server or direct)'")
         .after(&CASSANDRA_SERVER)
         .paths(&[REPLICAS, "tests/wire crates/cassandra/src/{lists,reads*,registry*}"]),
-    suite("cassandra/python-sdk", Nightly, Exclusive, &[LINUX, JAVA, POSTGRES, TEMPORAL],
+    suite("cassandra/python-sdk", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, POSTGRES, TEMPORAL],
         "tests/cassandra/run --cassandra --three-nodes pytest tests/sdk/python -n 4 --dist worksteal -k 'not (large_payloads and nodes)'")
         .after(&CASSANDRA_SERVER)
         .paths(&[REPLICAS, "tests/sdk/python"]),
-    suite("cassandra/typescript-sdk", Nightly, Exclusive, &[LINUX, JAVA, OPENSSL],
+    suite("cassandra/typescript-sdk", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, OPENSSL],
         "tests/cassandra/run --cassandra --three-nodes tests/sdk/typescript/run")
         .after(&CASSANDRA_SERVER)
         .paths(&[REPLICAS, "tests/sdk/typescript"]),
-    suite("cassandra/go-java", Nightly, Exclusive, &[LINUX, JAVA, GO, OPENSSL],
+    suite("cassandra/go-java", Nightly, Exclusive, &[LINUX, JAVA, JAVA_17, MAVEN, GO, OPENSSL],
         "tests/cassandra/run --cassandra --three-nodes sh -ec 'tests/sdk/go/run -v; tests/sdk/java/run'")
         .after(&CASSANDRA_SERVER)
         .paths(&[REPLICAS, "tests/sdk/{go,java}"]),
-    suite("cassandra/bullmq", Nightly, Exclusive, &[LINUX, JAVA],
+    suite("cassandra/bullmq", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN],
         "tests/cassandra/run --cassandra --three-nodes node --test --test-concurrency=3 clients/bullmq/test/*.test.js")
         .after(&CASSANDRA_SERVER)
         .paths(&[REPLICAS, "clients/bullmq/test crates/cassandra/src/tree"]),
-    suite("cassandra/functions", Nightly, Exclusive, &[LINUX, JAVA],
+    suite("cassandra/functions", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN],
         "tests/cassandra/run --cassandra pytest tests/functions --three-nodes -n 2 --dist worksteal -m 'not (own_server or needs)'")
         .after(&CASSANDRA_SERVER)
         .paths(&[REPLICAS, "tests/functions crates/cassandra/src/tree"]),
-    suite("cassandra/chaos", Nightly, Exclusive, &[LINUX, JAVA],
+    suite("cassandra/chaos", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN],
         "STEADFAST_TEST_CASSANDRA_RELAYS=1 tests/cassandra/run --cassandra steadfast-crash \
          --chaos 600 --cassandra --concurrency 2 --workers 2 --rest 2000")
         .after(&CASSANDRA_SERVER)
@@ -352,18 +352,18 @@ pub(super) const SUITES: &[Suite] = &[
     suite("guest/docker", Nightly, Exclusive, &[LINUX, QEMU, DPKG, SYSTEMD],
         "tests/run pytest tests/guest -m nightly -k test_docker")
         .paths(&["tests/guest Dockerfile deploy/compose crates/base/src/memory_* docs/operate/deployment.md"]),
-    suite("windows", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, WINE, WINDOWS_RUNTIMES, GIT],
+    suite("windows", Nightly, Exclusive, &[LINUX, CROSS_TARGETS, WINE, WINDOWS_RUNTIMES, GIT],
         "tests/run pytest tests/platforms -m nightly")
         .after(&WINDOWS_SERVER)
         .paths(&[PLATFORM, PACKING,
             "tests/platforms .gitattributes crates/steadfast/{Cargo.toml,build.rs,templates/common} crates/steadfast/src/{run,stop.rs}",
             "crates/steadfast/src/cli/{init,project}"]),
-    suite("arm64/wire", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, ARM64],
+    suite("arm64/wire", Nightly, Exclusive, &[LINUX, CROSS_TARGETS, ARM64],
         concat!("STEADFAST_BINARY=$PWD/tests/platforms/steadfast-arm64 \
          tests/run --server pytest tests/wire -n 3 --dist worksteal -m 'not (needs or slow)' ", not_in_an_emulator!()))
         .after(&ARM64_SERVER)
         .paths(&["tests/wire tests/platforms/{build-for,steadfast-arm64} crates/platform/src/unix Cargo.lock"]),
-    suite("arm64/wire-services", Nightly, Exclusive, &[LINUX, CROSS_TOOLCHAIN, ARM64, TEMPORAL, OPENSSL],
+    suite("arm64/wire-services", Nightly, Exclusive, &[LINUX, CROSS_TARGETS, ARM64, TEMPORAL, OPENSSL],
         concat!("STEADFAST_BINARY=$PWD/tests/platforms/steadfast-arm64 \
          tests/run --server pytest tests/wire -n 3 --dist worksteal -m 'needs or slow' ", not_in_an_emulator!()))
         .after(&ARM64_SERVER)
