@@ -5,7 +5,7 @@
 ARG BUILD=release
 
 # The program is static, as in all packages for Linux.
-FROM rust:1.95-slim-bookworm AS toolchain
+FROM rust:1.100-slim-bookworm AS toolchain
 WORKDIR /source
 RUN rustup target add "$(uname -m)-unknown-linux-musl" \
     && apt-get update \
@@ -21,7 +21,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
 
 FROM toolchain AS trained
 # Debian's Node.js is too old for the BullMQ client.
-COPY --from=node:22-bookworm-slim /usr/local /usr/local
+COPY --from=node:26-bookworm-slim /usr/local /usr/local
 RUN rustup component add llvm-tools \
     && apt-get update \
     && apt-get install -y --no-install-recommends postgresql python3 redis-server

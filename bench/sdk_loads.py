@@ -17,7 +17,7 @@ import servers
 from sdk_plan import CALLERS, LOADS, Row, Times
 from sdk_sides import GO_PROGRAM, SDKS, Sides
 
-NODE = ("npm", "Node.js 20.19 or newer is needed, with npm")
+NODE = ("npm", "Node.js 26 or newer is needed, with npm")
 # The programs that a row needs, and what to say if one is missing.
 NEEDS = {
     "small": [NODE],

@@ -38,7 +38,7 @@ const functions = [
   define('answer', async ({ defer, runId, step: tools }) => {
     await inngest.metadata.set({ customer: 7 });
     await step.run('ask', () => inngest.metadata.update({ model: 'small' }, 'llm'));
-    await tools.score('rate', { runId, stepId: 'ask', name: 'length', value: 2 });
+    await tools.score('rate', { runId, stepId: 'ask', name: 'length'.padEnd(128, '-'), value: 2 });
     await tools.score('rate-other', { runId: '01ARZ3NDEKTSV4RRFFQ69G5FAV', name: 'gone', value: 1 });
     defer('judge', { function: judge, data: {} });
   }),

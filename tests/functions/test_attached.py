@@ -43,8 +43,8 @@ def test_scores_and_metadata_reach_their_run_and_their_step(guarded, app):
     trace = trace_of(guarded, run_id)
     ask = trace["childrenSpans"][0]
     assert [{it["kind"]: it["values"] for it in span["metadata"]} for span in (trace, ask)] == [
-        {"userland.default": {"customer": 7}, "inngest.score": {"helpful": {"value": True}}},
-        {"userland.llm": {"model": "small"}, "inngest.score": {"length": {"value": 2}}},
+        {"userland.default": {"customer": 7}, "inngest.score.helpful": {"value": True}},
+        {"userland.llm": {"model": "small"}, "inngest.score." + "length".ljust(128, "-"): {"value": 2}},
     ]
     refused = guarded.request("POST", f"/v1/runs/{run_id}/metadata", {"metadata": [{"kind": "inngest.score", "values": {"s": "high"}}]})
     assert refused.status == 400 and "a number or a boolean" in refused.text

@@ -1,4 +1,3 @@
-import gc
 import os
 
 import pytest
@@ -32,10 +31,3 @@ async def stage(disturbance, pytestconfig):
     stage = Stage(await sdk.connect(), disturbance, seconds=timeout * 2 / 3)
     yield stage
     await stage.terminate_open_workflows()
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_runtest_makereport(call):
-    """Python 3.11 crashes if a workflow's finalizer prints a traceback while pytest parses the source for its report."""
-    if call.excinfo:
-        gc.collect()

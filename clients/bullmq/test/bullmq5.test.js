@@ -7,6 +7,9 @@ const { register } = require('..');
 const { PACKAGES, runNext, sceneOf } = require('./bullmq5-support');
 const { eventually, next, url } = require('./support');
 
+// `node --test` lists every option of Node.js here. BullMQ passes the list to its threads, which refuse options of the whole process.
+process.execArgv = [];
+
 register({ url });
 
 const RARELY = `0 0 1 ${((new Date().getMonth() + 6) % 12) + 1} *`;

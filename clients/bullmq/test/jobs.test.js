@@ -62,7 +62,7 @@ test('a job is retried with its backoff, until an error is unrecoverable', async
 test('ids and deduplication keep a job from being added twice', async (t) => {
   const { queue, worker } = scene(t);
   const replace = { delay: 1e7, deduplication: { id: 'r', replace: true } };
-  const [byId, last] = [{ jobId: 'id' }, { deduplication: { id: 'l', keepLastIfActive: true } }];
+  const [byId, last] = [{ jobId: 'own' }, { deduplication: { id: 'l', keepLastIfActive: true } }];
   await queue.addBulk([job('a', byId), job('x', byId), job('x', replace), job('d', replace), job('b', last), job('x', last)]);
   const taken = await takeAll(worker(null));
   await queue.addBulk([job('x', last), job('c', last)]);

@@ -11,6 +11,9 @@ const { opener } = require('./bull-support');
 const { PACKAGES, sceneOf } = require('./bullmq5-support');
 const { eventually, scene, startProxy, url } = require('./support');
 
+// `node --test` lists every option of Node.js here. BullMQ passes the list to its threads, which refuse options of the whole process.
+process.execArgv = [];
+
 const PROCESSOR = require.resolve('./steps-processor');
 
 async function call(queue, operation, args) {

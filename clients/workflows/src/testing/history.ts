@@ -45,7 +45,8 @@ function parse(input: string | Uint8Array): unknown {
   try {
     return JSON.parse(text.replace(/^\uFEFF/, ''));
   } catch (error) {
-    throw new TypeError(`the history is not JSON (${(error as Error).message}); ${EXPECTED}`);
+    const message = `the history is not JSON (${(error as Error).message}); ${EXPECTED}`;
+    throw new TypeError(message, { cause: error });
   }
 }
 

@@ -46,13 +46,13 @@ pub(super) fn name(value: impl ValueEnum) -> String {
 /// The programs that a project needs, with the names that each may have, and where to get each.
 pub(super) fn runtimes(language: Language) -> &'static [(&'static [&'static str], &'static str)] {
     match language {
-        Language::TypeScript => &[(&["npm"], "Node.js 20 or newer: https://nodejs.org")],
+        Language::TypeScript => &[(&["npm"], "Node.js 26 or newer: https://nodejs.org")],
         Language::Python => {
-            &[(platform::programs::PYTHON, "Python 3.10 or newer: https://www.python.org")]
+            &[(platform::programs::PYTHON, "Python 3.15 or newer: https://www.python.org")]
         }
         Language::Go => &[(&["go"], "Go: https://go.dev/dl")],
         Language::Java => &[
-            (&["java"], "a JDK 17 or newer: https://adoptium.net"),
+            (&["java"], "a JDK 25 or newer: https://adoptium.net"),
             (&["mvn"], "Maven: https://maven.apache.org"),
         ],
     }

@@ -48,7 +48,10 @@ impl Toolchain {
             Language::Go => {
                 // This also fails if Go is older than go.mod demands and cannot fetch a newer version.
                 let is_there = supervisor.probe("go", &["list", "-m"]).await;
-                require(is_there, "Go 1.26 or newer: see https://go.dev/dl")?;
+                require(
+                    is_there,
+                    "the Go that go.mod names, or a newer one: see https://go.dev/dl",
+                )?;
                 Ok(Self::Go)
             }
             Language::Java => {
