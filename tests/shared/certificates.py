@@ -85,8 +85,10 @@ class Certificate:
 
 
 def authority(parent, name, *more, key="ec"):
-    """A self-signed certificate in a new folder below `parent`. `more` are arguments of `openssl req`."""
+    """A self-signed certificate in a new folder below `parent`. `more` are arguments of `openssl req`. The default is
+    the key usage that Python demands of a CA."""
     folder = Path(tempfile.mkdtemp(dir=parent))
+    more = more or ("-addext", "keyUsage=digitalSignature,keyCertSign,cRLSign")
     _openssl(folder, "req", "-x509", *_new_key(key, name), *more, "-out", "cert.pem")
     return Certificate(folder / "cert.pem", folder / "key.pem", is_root=True)
 
