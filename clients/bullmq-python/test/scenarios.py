@@ -39,7 +39,9 @@ def plain(value):
         return value
     names = "id name data opts progress priority attemptsMade attemptsStarted stalledCounter returnvalue failedReason parent parentKey"
     times = {name: bool(getattr(value, name)) for name in ("delay", "timestamp", "processedOn", "finishedOn")}
-    return {name: getattr(value, name) for name in names.split()} | times | {"traces": [it.splitlines()[-1] for it in value.stacktrace]}
+    # Python adds notes with the path of a value that it cannot serialize, and our messages have a path of their own.
+    traces = [trace.partition("\nwhen serializing")[0].splitlines()[-1] for trace in value.stacktrace]
+    return {name: getattr(value, name) for name in names.split()} | times | {"traces": traces}
 
 
 class Stage:

@@ -4,6 +4,8 @@
 const keyOf = ({ queue, id, jobId }) => `${queue}/${id ?? jobId}`;
 const keyOfNode = ({ queueName, opts }) => `${queueName}/${opts.jobId}`;
 const parentOf = (job) => job.parentKey?.split(':').slice(1).join('/');
+const schedulerOf = (key) => /\/repeat:(\w+):/.exec(key)?.[1];
+const timeOf = (key) => Number(key.split(':').at(-1));
 
 class Moment {
   /** `before` has the queue, id and state of each job before the step, and `history` the earlier steps. */
@@ -50,4 +52,4 @@ class Moment {
   }
 }
 
-module.exports = { Moment, keyOf, keyOfNode, parentOf };
+module.exports = { Moment, keyOf, keyOfNode, parentOf, schedulerOf, timeOf };

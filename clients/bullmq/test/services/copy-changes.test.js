@@ -147,10 +147,10 @@ test('a resumed queue of Bull runs only new jobs, until the move is undone', asy
 test('new data, a new priority and a run in Redis are found', async (t) => {
   const { v6, copy } = await both(t);
   const old = v6.queue();
-  const [, data, priority] = await old.addBulk(['ran', 'data', 'priority', 'same'].map((jobId) => ({ name: 'job', opts: { jobId } })));
+  const [, data, priority] = await old.addBulk(['ran', 'data', 'urgent', 'same'].map((jobId) => ({ name: 'job', opts: { jobId } })));
   await copy();
   await Promise.all([data.updateData({ to: 'ada' }), priority.changePriority({ priority: 2 }), old.removeGlobalConcurrency(), old.resume()]);
   await finish(v6.worker());
-  const wanted = [':data got other data', ':priority got other data', ':ran has run in Redis'];
+  const wanted = [':data got other data', ':urgent got other data', ':ran has run in Redis'];
   assert.deepEqual((await copy()).problems.map((problem) => wanted.find((it) => problem.includes(it))), wanted);
 });

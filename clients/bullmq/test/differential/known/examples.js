@@ -47,7 +47,6 @@ const EXAMPLES = {
   'scheduler-goes-on': ['schedulers', upsert(HOURLY), 'promote', 'take', 'promote', 'take', 'complete', 'remove', upsert(HOURLY), 'promote', 'take'],
   'new-start-date': ['schedulers', upsert({ every: HOUR }), upsert({ every: HOUR, startDate: START + 3 * HOUR })],
   'phase-of-changed-scheduler': ['schedulers', upsert(HOURLY), upsert({ every: HOUR, startDate: START + 3 * HOUR }), { op: 'take', at: 20 }],
-  'drain-keeps-next-job': ['schedulers', add(), upsert({ every: HOUR }), 'drain'],
   'clean-passes-next-job': ['schedulers', upsert(HOURLY), add({ delay: 2 * HOUR }), { op: 'clean', state: 'delayed', limit: 1 }],
   'last-job-removable': ['schedulers', upsert({ every: HOUR, limit: 1 }), 'take', 'complete', 'remove'],
 };

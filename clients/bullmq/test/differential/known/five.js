@@ -1,6 +1,6 @@
 'use strict';
 // The further differences of BullMQ 5. In these cases the server does what BullMQ 6 does.
-const { keyOf, keyOfNode, parentOf } = require('../moment');
+const { keyOf, keyOfNode, parentOf, schedulerOf, timeOf } = require('../moment');
 const { nodesOf } = require('../operations');
 
 const isPaused = (it) => Object.values(it.redis.settings).some((settings) => settings?.paused);
@@ -22,6 +22,13 @@ const OF_FIVE = [
     subjects(it) {
       const isOrphan = (key) => it.redis.jobs[key]?.parentKey && !it.redis.jobs[parentOf(it.redis.jobs[key])];
       return it.is('flow') && it.withAncestors(nodesOf(it.step.tree).map(keyOfNode).filter(isOrphan));
+    },
+  },
+  {
+    name: 'v5-drain-keeps-next-job',
+    subjects(it) {
+      const kept = it.were('waiting').filter((key) => schedulerOf(key) && it.steadfast.settings[`scheduler ${schedulerOf(key)}`]?.next === timeOf(key));
+      return it.is('drain') && kept.length > 0 && [...kept, ...it.were('waiting').filter((key) => !it.steadfast.jobs[key])];
     },
   },
   {

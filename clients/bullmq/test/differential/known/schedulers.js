@@ -1,8 +1,6 @@
 'use strict';
-const { keyOf } = require('../moment');
+const { keyOf, schedulerOf, timeOf } = require('../moment');
 
-const schedulerOf = (key) => /\/repeat:(\w+):/.exec(key)?.[1];
-const timeOf = (key) => Number(key.split(':').at(-1));
 const upsertsOf = (it, id) => it.history.filter((step) => step.op === 'upsert' && step.id === id);
 
 module.exports = [
@@ -61,13 +59,6 @@ module.exports = [
         return theirs?.next !== ours?.next && Math.abs(theirs?.next - ours?.next) <= ours?.every && theirs.iterationCount === ours.iterationCount;
       };
       return ['s', 't'].filter((id) => hasChanged(id) && isOtherPhase(id)).flatMap((id) => [...it.scheduler(id), ...(it.is('upsert') ? ['result'] : [])]);
-    },
-  },
-  {
-    name: 'drain-keeps-next-job',
-    subjects(it) {
-      const kept = it.were('waiting').filter((key) => schedulerOf(key) && it.steadfast.settings[`scheduler ${schedulerOf(key)}`]?.next === timeOf(key));
-      return it.is('drain') && kept.length > 0 && [...kept, ...it.were('waiting').filter((key) => !it.steadfast.jobs[key])];
     },
   },
   {
