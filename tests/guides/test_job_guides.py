@@ -22,7 +22,8 @@ def test_job_steps(tmp_path, language):
     with pasting("guides/job-steps", tmp_path, language) as reader:
         reader.work(reader.snippet())
         reader.follow()
-        assert [step["name"] for step in reader.jobs("emails/steps", id="1")["steps"]] == ["charge", "mail"]
+        # The last line is printed inside the step, before its result is stored.
+        eventually(lambda: [step["name"] for step in reader.jobs("emails/steps", id="1")["steps"]] == ["charge", "mail"])
         shown = reader.run("steadfast job show emails 1")
         assert "charge" in shown and "ch_1" in shown
 
