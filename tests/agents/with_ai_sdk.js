@@ -9,6 +9,8 @@ const worker = await Worker.create({
   connection: await NativeConnection.connect({ address }),
   taskQueue,
   workflowsPath: fileURLToPath(new URL('ai_sdk_workflow.js', import.meta.url)),
+  // The AI SDK has a dynamic import, and a workflow's sandbox cannot load a second chunk.
+  bundlerOptions: { webpackConfigHook: (config) => ({ ...config, output: { ...config.output, asyncChunks: false } }) },
   plugins: [new AiSdkPlugin({ modelProvider: createOpenAICompatible({ name: 'mock', baseURL }) })],
   // A busy machine then does not look like a deadlock.
   debugMode: true,

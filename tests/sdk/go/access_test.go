@@ -139,12 +139,18 @@ func TestAWorkerCommandCancelsAnActivityWithoutHeartbeats(t *testing.T) {
 	admin, holder := secured(t, "worker", "--dynamic-config-value", "frontend.WorkerCommandsEnabled=true",
 		"--dynamic-config-value", "system.enableCancelActivityWorkerCommand=true")
 	begun, ended := make(chan bool, 1), make(chan error, 1)
-	holder.work(worker.Options{}, step{"Silent", func(ctx context.Context) error {
+	// The SDK names its control queue only in polls that begin after its poll for commands, so a first activity uses up the first poll.
+	holder.work(worker.Options{MaxConcurrentActivityTaskPollers: 1}, step{"First", func(context.Context) error {
+		return nil
+	}}, step{"Silent", func(ctx context.Context) error {
 		begun <- true
 		<-ctx.Done()
 		ended <- ctx.Err()
 		return ctx.Err()
 	}}, named{"Patient", func(ctx workflow.Context) error {
+		if err := workflow.ExecuteActivity(shop.Attempts(ctx, 1), "First").Get(ctx, nil); err != nil {
+			return err
+		}
 		return workflow.ExecuteActivity(workflow.WithWaitForCancellation(shop.Attempts(ctx, 1), true), "Silent").Get(ctx, nil)
 	}})
 	admin.start("Patient")

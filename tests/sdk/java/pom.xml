@@ -8,7 +8,7 @@
   <properties>
     <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <temporal.version>1.42.0</temporal.version>
+    <temporal.version>1.38.0</temporal.version>
   </properties>
 
   <dependencies>
