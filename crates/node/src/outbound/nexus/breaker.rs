@@ -117,21 +117,19 @@ mod tests {
         assert_eq!(to("endpoint"), "endpoint");
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn an_unwanted_request_leaves_its_turn_to_the_next() {
         let breakers = Breakers::default();
         let to = destination(Uuid::nil(), "endpoint");
-        // Almost a minute ago.
-        let failed = Instant::now() + Duration::from_millis(50) - OPEN_FOR;
         for _ in 0..=FAILURES_MAX {
-            breakers.record_at(&to, false, failed);
+            breakers.record(&to, false);
         }
         let [unwanted, wanted] = [false, true].map(|wanted| {
             let (breakers, to) = (&breakers, &to);
             async move { breakers.wait_for_turn(to, async || wanted).await }
         });
-        let both = async { tokio::join!(unwanted, wanted) };
-        let admitted = tokio::time::timeout(OPEN_FOR / 2, both).await;
+        let both = async { tokio::join!(biased; unwanted, wanted) };
+        let admitted = tokio::time::timeout(OPEN_FOR * 3 / 2, both).await;
         assert_eq!(admitted, Ok((false, true)));
     }
 
