@@ -66,6 +66,11 @@ pub(crate) enum CallPhase {
 }
 
 impl State {
+    /// Whether the run has a request that the event bus has not answered yet.
+    pub fn awaits_bus(&self) -> bool {
+        !self.stored.outbox.is_empty()
+    }
+
     pub(crate) fn start(&self) -> &Start {
         &self.stored.created.start
     }

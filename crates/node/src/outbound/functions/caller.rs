@@ -1,17 +1,18 @@
 //! Makes a call that a function run has offered: it claims the call, gets its body, and gives the answer back to the run.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use base::fair_semaphore::FairSemaphore;
 use base::memory_budget::{MemoryBudget, Need as MemoryNeed, Share, Urgency, Use};
 use base::secret::Secret;
 use engine::events::function_run::answer::{Answer, Failure, Outcome, RESULT_MAX};
 use engine::events::function_run::{CALL_TIME_MAX, Input, Sdk};
-use engine::execution::{AppCall, FunctionCall, FunctionOffer, Reply};
+use engine::execution::{AppCall, FunctionCall, FunctionOffer, Kind, Reply};
 use net::answer_memory::AnswerMemory;
 use store::ExecutionKey;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
 use super::backlog::Offer;
@@ -20,7 +21,7 @@ use super::outages::Callee;
 use super::over_http::Invocation;
 use super::{Functions, connect, fetch, over_http};
 use crate::outbound::calls::{Executions, guarded};
-use crate::shard::shard_of;
+use crate::shard::{When, shard_of};
 use peers::Peers;
 
 /// The most calls at a time. Each may need a file descriptor.
@@ -28,6 +29,9 @@ const CALLS_OF_NAMESPACE_MAX: usize = 1000;
 const CALLS_OF_NODE_MAX: usize = 4000;
 /// What a call takes besides its body, mostly for its connection.
 const CALL_BYTES: usize = 16 << 10;
+/// How long a finished call waits for the event bus. With this timeout, a bus that is quarantined
+/// slows the calls down, but does not stop them.
+const BUS_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Finds the names and secrets of the signing keys that a namespace has now.
 pub(crate) type SigningKeys = Box<dyn Fn(Uuid) -> Vec<(String, Secret)> + Send + Sync>;
@@ -123,7 +127,7 @@ impl Caller {
             let claim = Claim { token, sdk: self.sdk(key, offer) };
             let call = self.claim(key, offer, claim).await?;
             body.resize(CALL_BYTES + body_size(&call));
-            Some(((permit, body, spare), under_way, claim, call))
+            Some(((body, spare), (permit, under_way), claim, call))
         };
         let claimed = match &callee {
             Some(callee) if callee.2.is_empty() => {
@@ -134,10 +138,24 @@ impl Caller {
             None => claim.await,
         };
         drop(claiming);
-        if let Some((_permits, _under_way, claim, call)) = claimed {
+        if let Some((_memory, permits, claim, call)) = claimed {
             self.make(key, offer, claim, *call, callee).await;
+            drop(permits);
+            self.await_bus(key).await;
         }
         served
+    }
+
+    /// Waits until the event bus has answered the run's requests, such as the event for its end.
+    /// The run cannot be evicted before that. A call keeps its memory during this wait, so a slow
+    /// bus applies backpressure to further calls, whose runs would otherwise fill the memory.
+    async fn await_bus(&self, key: &ExecutionKey) {
+        let Some(namespace) = self.executions.namespace(key).await else { return };
+        let run = (Kind::FunctionRun, Arc::clone(&key.id), Some(key.run_id));
+        let until = Instant::now() + BUS_WAIT_MAX;
+        let shards = &self.executions.shards;
+        // After an error, this node does not have the run in memory.
+        let _ = shards.read_execution_when(&namespace, run, When::BusAnswered, until, |_| ()).await;
     }
 
     /// Takes memory for a call: from the budget, or beyond it with the function's `spare` permit,

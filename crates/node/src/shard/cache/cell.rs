@@ -165,6 +165,8 @@ pub enum When {
     /// New events are buffered behind the workflow task with this started event, or that task has
     /// ended.
     TaskInterrupted(EventId),
+    /// The event bus has answered all requests of a function run.
+    BusAnswered,
     /// Never satisfied. The reader only pins the run in memory until its caller disconnects.
     Never,
 }
@@ -235,6 +237,7 @@ impl Cell {
                 state.workflow().and_then(|it| held_task::has_buffered_events(it, started))
                     != Some(false)
             }
+            When::BusAnswered => !state.function_run().is_some_and(|run| run.awaits_bus()),
             When::Never => false,
         }
     }
