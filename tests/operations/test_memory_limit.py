@@ -5,11 +5,13 @@ import json
 import re
 import secrets
 from collections import Counter
+from contextlib import asynccontextmanager
 from pathlib import Path
+from urllib.request import urlopen
 
 import grpc
 import pytest
-from client import PATIENCE
+from client import PATIENCE, eventually
 from own_server import Server
 from temporalio.api.workflowservice.v1 import (
     StartWorkflowExecutionRequest,
@@ -18,17 +20,19 @@ from temporalio.api.workflowservice.v1 import (
 
 pytestmark = [pytest.mark.asyncio, pytest.mark.nightly]
 
-# The rest of the 256 MiB is for the program's code and the kernel's buffers.
+LIMIT_MIB = 256
+# The rest of the limit is for the program's code and the kernel's buffers.
 ANONYMOUS_MAX_MIB = 200
+RUNS = 250
 
 
 @pytest.fixture
 def server(tmp_path):
-    with Server("--headless", "--db-filename", tmp_path / "db", "--memory-limit", "256Mi") as server:
+    with Server("--headless", "--db-filename", tmp_path / "db", "--memory-limit", f"{LIMIT_MIB}Mi") as server:
         yield server
 
 
-async def flood(server, calls):
+async def flood(server, calls, max_mib=ANONYMOUS_MAX_MIB):
     """Makes all calls at once, checks the memory meanwhile, and counts their results."""
     results, peak = asyncio.gather(*calls), 0
     while not results.done():
@@ -37,7 +41,7 @@ async def flood(server, calls):
         await asyncio.wait([results], timeout=0.02)
     counts = Counter(results.result())
     print(f"{peak} MiB, {counts}")
-    assert peak < ANONYMOUS_MAX_MIB
+    assert peak < max_mib
     return counts
 
 
@@ -77,27 +81,62 @@ async def test_many_clients_start_workflows(server, clients, starts, size):
     assert await start(starts) == "OK"
 
 
-async def test_a_slow_function_gets_large_events(server):
-    all_sent, calls = asyncio.Event(), asyncio.Queue()
+@asynccontextmanager
+async def function_of(server, answer):
+    """Registers a function for the event `n`, which the event `stop` cancels. `answer` gets the writer of each call."""
 
     async def app(reader, writer):
         head = await reader.readuntil(b"\r\n\r\n")
         await reader.readexactly(int(re.search(rb"content-length: (\d+)", head)[1]))
+        await answer(writer)
+
+    listener = await asyncio.start_server(app, "127.0.0.1", backlog=RUNS)
+    url = f"http://127.0.0.1:{listener.sockets[0].getsockname()[1]}/"
+    function = {"id": "a-f", "triggers": [{"event": "n"}], "cancel": [{"event": "stop"}], "steps": {"step": {"runtime": {"url": url}}}}
+    assert await post(server, "/fn/register", json.dumps({"appName": "a", "url": url, "functions": [function]})) == 200
+    yield
+    listener.close()
+    listener.close_clients()
+
+
+async def send_large_events(server):
+    event = json.dumps({"name": "n", "data": {"text": secrets.token_hex(250_000)}})
+    for _ in range(RUNS):
+        assert await post(server, "/e/key", event) == 200
+
+
+async def test_a_slow_function_gets_large_events(server):
+    all_sent, calls = asyncio.Event(), asyncio.Queue()
+
+    async def answer(writer):
         await all_sent.wait()
         writer.write(b"HTTP/1.1 200 OK\r\nx-inngest-sdk: test\r\nconnection: close\r\ncontent-length: 1\r\n\r\n1")
         writer.close()
-        calls.put_nowait(head)
+        calls.put_nowait(None)
 
     async def send_and_await_calls():
-        event = json.dumps({"name": "n", "data": {"text": secrets.token_hex(250_000)}})
-        for _ in range(250):
-            assert await post(server, "/e/key", event) == 200
+        await send_large_events(server)
         all_sent.set()
-        for _ in range(250):
+        for _ in range(RUNS):
             await calls.get()
 
-    async with await asyncio.start_server(app, "127.0.0.1", backlog=250) as listener:
-        url = f"http://127.0.0.1:{listener.sockets[0].getsockname()[1]}/"
-        function = {"id": "a-f", "triggers": [{"event": "n"}], "steps": {"step": {"runtime": {"url": url}}}}
-        assert await post(server, "/fn/register", json.dumps({"appName": "a", "url": url, "functions": [function]})) == 200
+    async with function_of(server, answer):
         await flood(server, [send_and_await_calls()])
+
+
+async def test_an_event_cancels_a_backlog_of_runs_with_large_events(server):
+    unanswered = asyncio.Queue()
+
+    def count_canceled():
+        url = f"http://{server.http_address}/api/v1/namespaces/default/function-runs?status=FUNCTION_RUN_STATUS_CANCELED&pageSize={RUNS}"
+        with urlopen(url, timeout=PATIENCE) as response:
+            return len(json.load(response).get("runs", []))
+
+    async def send_and_cancel():
+        await send_large_events(server)
+        assert await post(server, "/e/key", json.dumps({"name": "stop", "data": {}})) == 200
+        await asyncio.to_thread(eventually, lambda: count_canceled() == RUNS, 2 * PATIENCE, every=1)
+
+    async with function_of(server, unanswered.put):
+        # The runs that are in memory all end at once, and a debug build also keeps and replays their journals.
+        await flood(server, [send_and_cancel()], max_mib=LIMIT_MIB)

@@ -29,8 +29,11 @@ const CALLS_OF_NAMESPACE_MAX: usize = 1000;
 const CALLS_OF_NODE_MAX: usize = 4000;
 /// What a call takes besides its body, mostly for its connection.
 const CALL_BYTES: usize = 16 << 10;
-/// How long a finished call waits for the event bus. With this timeout, a bus that is quarantined
-/// slows the calls down, but does not stop them.
+/// The most that a call reserves for one event about the end of its run. The rest of a larger body
+/// is mostly the results of steps, which such an event leaves out.
+const END_EVENT_BYTES_MAX: usize = 1 << 20;
+/// How long a finished call waits for the event bus. Without this timeout, a quarantined bus would
+/// stop a function's calls even while there is enough memory.
 const BUS_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Finds the names and secrets of the signing keys that a namespace has now.
@@ -60,11 +63,15 @@ fn shard(key: &ExecutionKey) -> u32 {
     shard_of(key.slot)
 }
 
-fn body_size(call: &FunctionCall) -> usize {
-    match call {
-        FunctionCall::App(call) => call.body.len(),
+/// The size of a call's share of the memory budget. A run stays in memory during its call, so a
+/// cancellation can end it without waiting for a share. A call to an app therefore also reserves
+/// room for the two events that announce the end. Each repeats the run's events, as the body does.
+fn bytes_of(call: &FunctionCall) -> usize {
+    let bytes = match call {
+        FunctionCall::App(call) => call.body.len() + 2 * call.body.len().min(END_EVENT_BYTES_MAX),
         FunctionCall::Fetch(request) => request.body.len(),
-    }
+    };
+    CALL_BYTES + bytes
 }
 
 impl Caller {
@@ -126,7 +133,7 @@ impl Caller {
             };
             let claim = Claim { token, sdk: self.sdk(key, offer) };
             let call = self.claim(key, offer, claim).await?;
-            body.resize(CALL_BYTES + body_size(&call));
+            body.resize(bytes_of(&call));
             Some(((body, spare), (permit, under_way), claim, call))
         };
         let claimed = match &callee {
@@ -154,7 +161,7 @@ impl Caller {
         let run = (Kind::FunctionRun, Arc::clone(&key.id), Some(key.run_id));
         let until = Instant::now() + BUS_WAIT_MAX;
         let shards = &self.executions.shards;
-        // After an error, this node does not have the run in memory.
+        // An error only ends the wait early. The call's answer is already recorded or refused.
         let _ = shards.read_execution_when(&namespace, run, When::BusAnswered, until, |_| ()).await;
     }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use engine::execution::{Message, MessageAnswer};
+use engine::execution::{self, Message, MessageAnswer};
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
@@ -77,7 +77,10 @@ pub(crate) async fn carry(
             }
             match view.owner(shard_of(target.slot)) {
                 Some(owner) if owner.id != peers.id && !peers.is_silent(owner.id) => {
-                    by_owner.entry(owner.id).or_insert((owner, Vec::new())).1.push((target, call));
+                    // A response waits for all answers. Those of an event bus free memory for
+                    // which other messages may wait, so the two never share a request.
+                    let request = (owner.id, target.kind == execution::Kind::EventBus.number());
+                    by_owner.entry(request).or_insert((owner, Vec::new())).1.push((target, call));
                 }
                 _ => reply(call.reply_to, None, &outside),
             }

@@ -14,7 +14,7 @@ use store::{FoundRows, Loaded, StoreFuture};
 use uuid::Uuid;
 
 use super::Shard;
-use crate::shard::cache::cell::CommitId;
+use crate::shard::cache::cell::{CommitId, When};
 use crate::shard::commit::release::Release;
 use crate::shard::inbox::call::{Call, Target};
 use crate::shard::wake_ups::Note;
@@ -32,7 +32,10 @@ pub(super) fn bytes_to_fold(stored: &Loaded) -> usize {
 }
 
 pub(super) fn need_of_load(target: &Target, urgency: Urgency, bytes: usize) -> Need {
-    Need { what: Use::Loads, urgency, namespace: Some(target.namespace.id), bytes }
+    // A function run keeps its share until the event bus answers it. With a class of their own,
+    // these runs cannot use up the reserve from which the bus and all workflows are loaded.
+    let what = if target.kind == Kind::FunctionRun.number() { Use::Runs } else { Use::Loads };
+    Need { what, urgency, namespace: Some(target.namespace.id), bytes }
 }
 
 /// Delays the result of a read with large rows until the budget has room to send them. Such rows,
@@ -87,6 +90,10 @@ impl Shard {
         let Some(cell) = self.cache.get_mut(run_id).filter(|cell| cell.load_share.is_some()) else {
             return;
         };
+        // A run that awaits the bus has grown by its requests, such as the events for its end.
+        if !cell.satisfies(When::BusAnswered) {
+            return cell.load_share.iter_mut().for_each(|share| share.resize(cell.weight));
+        }
         let is_due = cell.armed.is_some_and(|at| at <= self.clock.now());
         // Only workflows keep the share for volatile state. A function run's calls have shares of
         // their own, and a row owner stays cached for as long as it has requests.
