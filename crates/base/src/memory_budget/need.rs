@@ -16,9 +16,10 @@ pub enum Use {
     Calls,
     /// Pages of histories, and the histories that resets copy.
     Histories,
-    /// Runs that were loaded, until the step that needed them is durable.
+    /// Loaded runs, except function runs, until the step that needed them is durable.
     Loads,
-    /// Runs that cannot leave a full cache.
+    /// Runs that cannot leave a full cache. Also loaded function runs, until their step is durable
+    /// and the event bus has answered them.
     Runs,
     /// Writes that are not durable yet.
     Commits,
