@@ -18,8 +18,9 @@ pub enum Use {
     Histories,
     /// Loaded runs, except function runs, until the step that needed them is durable.
     Loads,
-    /// Runs that cannot leave a full cache. Also loaded function runs, until their step is durable
-    /// and the event bus has answered them.
+    /// Loaded function runs, until their step is durable and the event bus has answered them.
+    FunctionLoads,
+    /// Runs that cannot leave a full cache.
     Runs,
     /// Writes that are not durable yet.
     Commits,
@@ -32,11 +33,12 @@ pub enum Use {
 }
 
 impl Use {
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Transfers,
         Self::Calls,
         Self::Histories,
         Self::Loads,
+        Self::FunctionLoads,
         Self::Runs,
         Self::Commits,
         Self::Tasks,
@@ -60,6 +62,7 @@ impl Use {
             Self::Calls => ("calls", "calls that wait for an answer"),
             Self::Histories => ("histories", "histories that are being read"),
             Self::Loads => ("loads", "runs that are being worked on"),
+            Self::FunctionLoads => ("function_loads", "function runs that are being worked on"),
             Self::Runs => ("runs", "runs that cannot leave memory yet"),
             Self::Commits => ("commits", "writes that wait for the database"),
             Self::Tasks => ("tasks", "task queues and their tasks"),

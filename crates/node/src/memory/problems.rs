@@ -21,6 +21,9 @@ fn remedy(most: Use) -> &'static str {
         Use::Transfers | Use::Histories => {
             "Have clients send or read fewer large payloads at once."
         }
+        Use::FunctionLoads => {
+            "These runs wait for the event bus. Check that commits are fast, and that the bus is not quarantined."
+        }
         Use::AppCalls => "Check that the apps of functions answer, or limit their concurrency.",
     }
 }

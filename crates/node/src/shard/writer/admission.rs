@@ -34,7 +34,8 @@ pub(super) fn bytes_to_fold(stored: &Loaded) -> usize {
 pub(super) fn need_of_load(target: &Target, urgency: Urgency, bytes: usize) -> Need {
     // A function run keeps its share until the event bus answers it. With a class of their own,
     // these runs cannot use up the reserve from which the bus and all workflows are loaded.
-    let what = if target.kind == Kind::FunctionRun.number() { Use::Runs } else { Use::Loads };
+    let is_function_run = target.kind == Kind::FunctionRun.number();
+    let what = if is_function_run { Use::FunctionLoads } else { Use::Loads };
     Need { what, urgency, namespace: Some(target.namespace.id), bytes }
 }
 
