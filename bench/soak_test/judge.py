@@ -1,7 +1,8 @@
 """Decides from the samples of a soak test whether each figure has levelled off.
 
-The first quarter of the run is for warming up. The rest has three equal parts, and each has a *level*, which single samples do not
-move. A figure grows if the level of the last part exceeds that of the first by more than its allowance, and the growth has not stopped.
+A run has five equal parts. The first two are for warming up, because the sessions of job clients pile up for an hour before the first
+one expires. Each other part has a *level*, which single samples do not move. A figure grows if the last level exceeds the first by more
+than its allowance, and the growth has not stopped.
 """
 
 from collections import defaultdict
@@ -10,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 # So that each part has three.
-SAMPLES_MIN = 12
+SAMPLES_MIN = 15
 
 
 @dataclass(frozen=True)
@@ -52,7 +53,7 @@ class Verdict:
 
 
 def levels_of(values: list[float], unit: Unit) -> tuple[float, ...]:
-    size = len(values) // 4
+    size = len(values) // 5
     parts = (sorted(values[len(values) - back * size :][:size]) for back in (3, 2, 1))
     return tuple(part[size // 10 if unit.is_timing else size // 2] for part in parts)
 

@@ -40,7 +40,7 @@ def positive(text: str) -> float:
 def options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="bench/soak", description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     stores = [*STORES, *(f"{name}+cold" for name in STORES)]
-    parser.add_argument("--minutes", type=positive, default=120, help="how long the load runs")
+    parser.add_argument("--minutes", type=positive, default=150, help="how long the load runs")
     parser.add_argument("--stores", nargs="+", choices=stores, default=list(STORES), help="`+cold` adds a cold store in a folder")
     parser.add_argument("--retention", type=positive, default=120, help="the seconds for which runs, events and jobs stay")
     parser.add_argument("--every", type=positive, default=30, help="the seconds between two samples")
@@ -128,7 +128,7 @@ def report(file: Path, shows_all: bool) -> int:
         judged = judge.verdicts(samples)
     except (OSError, ValueError, KeyError, AttributeError) as error:
         sys.exit(f"{file} has no samples of a soak test: {error}")
-    print("| store | figure | second quarter | third | last | |\n|---|---|--:|--:|--:|---|")
+    print("| store | figure | first level | second | last | |\n|---|---|--:|--:|--:|---|")
     for it in judged:
         if shows_all or it.grows or it.figure.startswith(SHOWN):
             print(f"| {it.store} | {it.figure} | {' | '.join(f'{level:,}' for level in it.levels)} | {'grows' if it.grows else 'level'} |")
