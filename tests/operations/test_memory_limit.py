@@ -20,19 +20,18 @@ from temporalio.api.workflowservice.v1 import (
 
 pytestmark = [pytest.mark.asyncio, pytest.mark.nightly]
 
-LIMIT_MIB = 256
-# The rest of the limit is for the program's code and the kernel's buffers.
+# The rest of the 256 MiB is for the program's code and the kernel's buffers.
 ANONYMOUS_MAX_MIB = 200
 RUNS = 250
 
 
 @pytest.fixture
 def server(tmp_path):
-    with Server("--headless", "--db-filename", tmp_path / "db", "--memory-limit", f"{LIMIT_MIB}Mi") as server:
+    with Server("--headless", "--db-filename", tmp_path / "db", "--memory-limit", "256Mi") as server:
         yield server
 
 
-async def flood(server, calls, max_mib=ANONYMOUS_MAX_MIB):
+async def flood(server, calls):
     """Makes all calls at once, checks the memory meanwhile, and counts their results."""
     results, peak = asyncio.gather(*calls), 0
     while not results.done():
@@ -41,7 +40,7 @@ async def flood(server, calls, max_mib=ANONYMOUS_MAX_MIB):
         await asyncio.wait([results], timeout=0.02)
     counts = Counter(results.result())
     print(f"{peak} MiB, {counts}")
-    assert peak < max_mib
+    assert peak < ANONYMOUS_MAX_MIB
     return counts
 
 
@@ -138,5 +137,4 @@ async def test_an_event_cancels_a_backlog_of_runs_with_large_events(server):
         await asyncio.to_thread(eventually, lambda: count_canceled() == RUNS, 2 * PATIENCE, every=1)
 
     async with function_of(server, unanswered.put):
-        # The runs that are in memory all end at once, and a debug build also keeps and replays their journals.
-        await flood(server, [send_and_cancel()], max_mib=LIMIT_MIB)
+        await flood(server, [send_and_cancel()])

@@ -9,8 +9,9 @@ const fn build(name: &'static str, command: &'static str) -> Suite {
     suite(name, Tier::Nightly, Kind::Exclusive, &[], command)
 }
 
-/// `tests/cassandra/run` builds its server before it runs any command.
-pub(super) const CASSANDRA_SERVER: Suite = build("build/cassandra", "tests/cassandra/run true");
+/// `tests/cassandra/run` builds an optimised server before it runs any command. The tests of the memory limit use it too,
+/// because a debug build is too slow to fill its memory as a real server does.
+pub(super) const OPTIMISED_SERVER: Suite = build("build/optimised", "tests/cassandra/run true");
 
 pub(super) const CASSANDRA_STORES: Suite = build(
     "build/cassandra-stores",
@@ -22,10 +23,6 @@ pub(super) const RELEASES: Suite = build(
     "build/releases",
     r#"grep -oE '"[0-9a-f]{8}"' tests/promises/test_releases.py | sort -u | xargs -n 1 python3 tests/promises/build_release.py"#,
 );
-
-/// An unoptimised server is too slow to fill its memory as a real one does.
-pub(super) const OPTIMISED_SERVER: Suite =
-    build("build/optimised", "cargo build --release --package steadfast");
 
 pub(super) const RUST_SDK: Suite = build("build/rust-sdk", "samples/run compile");
 

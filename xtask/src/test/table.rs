@@ -283,44 +283,44 @@ pub(super) const SUITES: &[Suite] = &[
         .paths(&[REPLICAS, "crates/{cassandra,filter} crates/store/src/{*.rs,group} test-crates/{conformance,test-stores}"]),
     suite("cassandra/operations", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, POSTGRES, OPENSSL],
         "tests/cassandra/run pytest tests/cassandra -k 'not (test_outages or test_full_disks or test_growth)'")
-        .after(&CASSANDRA_SERVER)
+        .after(&OPTIMISED_SERVER)
         .paths(&[REPLICAS, "tests/cassandra tests/operations/moved.py crates/{cassandra,transfer}"]),
     suite("cassandra/faults", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, POSTGRES, OPENSSL],
         "tests/cassandra/run pytest tests/cassandra -k 'test_outages or test_full_disks or test_growth'")
-        .after(&CASSANDRA_SERVER)
+        .after(&OPTIMISED_SERVER)
         .paths(&[REPLICAS, "tests/cassandra tests/operations/scraping.py crates/cassandra"]),
     suite("cassandra/chart", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, HELM, OPENSSL],
         "tests/cassandra/run pytest tests/deploy -k run_on_cassandra")
-        .after(&CASSANDRA_SERVER)
+        .after(&OPTIMISED_SERVER)
         .paths(&[REPLICAS, "tests/deploy/{kubelet,programs,test_chart}.py deploy/helm"]),
     suite("cassandra/wire", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, TEMPORAL, OPENSSL],
         "tests/cassandra/run --cassandra --three-nodes pytest tests/wire -n 4 --dist worksteal -m 'not (own_server or direct)'")
-        .after(&CASSANDRA_SERVER)
+        .after(&OPTIMISED_SERVER)
         .paths(&[REPLICAS, "tests/wire crates/cassandra/src/{lists,reads*,registry*}"]),
     suite("cassandra/python-sdk", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, POSTGRES, TEMPORAL],
         "tests/cassandra/run --cassandra --three-nodes pytest tests/sdk/python -n 4 --dist worksteal -k 'not (large_payloads and nodes)'")
-        .after(&CASSANDRA_SERVER)
+        .after(&OPTIMISED_SERVER)
         .paths(&[REPLICAS, "tests/sdk/python"]),
     suite("cassandra/typescript-sdk", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN, OPENSSL],
         "tests/cassandra/run --cassandra --three-nodes tests/sdk/typescript/run")
-        .after(&CASSANDRA_SERVER)
+        .after(&OPTIMISED_SERVER)
         .paths(&[REPLICAS, "tests/sdk/typescript"]),
     suite("cassandra/go-java", Nightly, Exclusive, &[LINUX, JAVA, JAVA_17, MAVEN, GO, OPENSSL],
         "tests/cassandra/run --cassandra --three-nodes sh -ec 'tests/sdk/go/run -v; tests/sdk/java/run'")
-        .after(&CASSANDRA_SERVER)
+        .after(&OPTIMISED_SERVER)
         .paths(&[REPLICAS, "tests/sdk/{go,java}"]),
     suite("cassandra/bullmq", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN],
         "tests/cassandra/run --cassandra --three-nodes node --test --test-concurrency=3 clients/bullmq/test/*.test.js")
-        .after(&CASSANDRA_SERVER)
+        .after(&OPTIMISED_SERVER)
         .paths(&[REPLICAS, "clients/bullmq/test crates/cassandra/src/tree"]),
     suite("cassandra/functions", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN],
         "tests/cassandra/run --cassandra pytest tests/functions --three-nodes -n 2 --dist worksteal -m 'not (own_server or needs)'")
-        .after(&CASSANDRA_SERVER)
+        .after(&OPTIMISED_SERVER)
         .paths(&[REPLICAS, "tests/functions crates/cassandra/src/tree"]),
     suite("cassandra/chaos", Nightly, Exclusive, &[LINUX, JAVA_17, MAVEN],
         "STEADFAST_TEST_CASSANDRA_RELAYS=1 tests/cassandra/run --cassandra steadfast-crash \
          --chaos 600 --cassandra --concurrency 2 --workers 2 --rest 2000")
-        .after(&CASSANDRA_SERVER)
+        .after(&OPTIMISED_SERVER)
         .paths(&[REPLICAS, "crates/cassandra test-crates/{crash,workloads}"]),
     suite("upgrade", Nightly, Exclusive, &[POSTGRES, GIT, HISTORY],
         "tests/run pytest tests/promises -m nightly")
@@ -339,10 +339,11 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/run pytest tests/packages -v -m nightly -k 'not (test_cargo_installs or test_pip_installs)'")
         .paths(&["tests/packages/test_from_source.py Cargo.toml crates/*/{Cargo.toml,build.rs} crates/codegen crates/runbooks/manual"]),
     suite("memory-limit", Nightly, Exclusive, &[LINUX],
-        "tests/run pytest tests/operations -m nightly -k 'not test_overload'")
+        "tests/cassandra/run pytest tests/operations -m nightly -k 'not test_overload'")
+        .after(&OPTIMISED_SERVER)
         .paths(&["tests/operations crates/base/src/memory_* crates/rpc crates/api/src/admission* crates/http-port/src/{body,strangers}*"]),
     suite("overload", Nightly, Exclusive, &[LINUX, POSTGRES],
-        "STEADFAST_BINARY=$PWD/target/release/steadfast tests/run pytest tests/operations -m nightly -k test_overload -v")
+        "tests/cassandra/run pytest tests/operations -m nightly -k test_overload -v")
         .after(&OPTIMISED_SERVER)
         .paths(&["tests/operations/*overload.py crates/base/src/memory_* crates/engine/src/routing/matching crates/api/src/method crates/chunks",
             "crates/node/src/{matching,memory,shard} crates/node/src/outbound/functions"]),
