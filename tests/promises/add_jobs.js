@@ -2,12 +2,14 @@
 //
 //   node add_jobs.js PACKAGE URL
 'use strict';
-const { FlowProducer, Queue, UnrecoverableError, Worker, setDefaultBackendFactory } = require('bullmq');
+const { FlowProducer, Job, Queue, UnrecoverableError, Worker, setDefaultBackendFactory } = require('bullmq');
 
 const CENTURY_MS = 36_500 * 24 * 3600 * 1000;
 
 // A failed job keeps its stack trace, and a fixture must not have the paths of a machine.
 Error.stackTraceLimit = 0;
+// The stored fixtures have job ids such as `completed`, which BullMQ refuses because they collide with its keys in Redis.
+Job.prototype.validateOptions = () => {};
 
 async function main(folder, url) {
   setDefaultBackendFactory(require(folder).steadfast({ url }));
