@@ -7,6 +7,25 @@ import { gate, raise, suiteIn, until, untilAborted } from './support.js';
 
 const nameOfError = (promise) => promise.catch((error) => error.name);
 
+suiteIn([1], 'a cancelled ctx.race', (it) => {
+  for (const waits of [1, 3]) {
+    it(`with ${waits} waits is followed by clean-up without a shield`, async (stage) => {
+      const handle = await stage.start(async (ctx) => {
+        try {
+          await ctx.race(Array.from({ length: waits }, () => () => ctx.sleep('1h')));
+        } finally {
+          await stage.step(ctx, 'tidy');
+          await stage.step(ctx, 'notify');
+        }
+      });
+      await stage.event('timerStarted');
+      await handle.cancel();
+      await stage.event('workflowExecutionCanceled');
+      assert.deepEqual(stage.ran, ['tidy', 'notify']);
+    });
+  }
+});
+
 suiteIn([1, 2], 'ctx.race', (it) => {
   it("stops a loser's step, retry and child before it returns", async (stage) => {
     const flaky = () => raise(new Error('again'));

@@ -85,6 +85,15 @@ export class CleanUp {
     this.#reaction ??= { rejected: this.#previous, made: new Set() };
   }
 
+  /** Returns a function that restores this turn's reaction, for a turn in which no call ends. */
+  suspendTurn(): () => void {
+    const [reaction, previous] = [this.#reaction, this.#previous];
+    return () => {
+      this.#reaction = reaction;
+      this.#previous = previous;
+    };
+  }
+
   endTurn(): void {
     this.#reaction = undefined;
     this.#previous = undefined;

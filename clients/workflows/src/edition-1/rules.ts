@@ -101,6 +101,10 @@ export class Edition1 implements Rules {
     return this.#cancellation.deliverNext();
   }
 
+  suspendTurn(): () => void {
+    return this.#cleanUp?.suspendTurn() ?? (() => {});
+  }
+
   endTurn(): void {
     const { calls, hasEnded } = this.run;
     const hasMadeCalls = calls.count > this.#callsBefore.turn;

@@ -89,6 +89,10 @@ export class Edition2 implements Rules {
     return false;
   }
 
+  suspendTurn(): () => void {
+    return () => {};
+  }
+
   endTurn(): void {
     const [run, stop] = [this.run, this.#stop];
     this.signals.endTurn();

@@ -49,11 +49,14 @@ function stopAll(run: Run, losers: readonly Entrant[]): Stop {
 /** Resolves between two turns, when the losers have no open call, not even in a shield. */
 function whileOpen(run: Run, losers: readonly Branch[]): Promise<void> {
   const isOfLoser = (call: Call): boolean => branchesOf(call).some((it) => losers.includes(it));
+  // The code after the race reacts to the call that has decided it, although turns lie between.
+  const resumeTurn = run.rules.suspendTurn();
   return new Promise((resolve) => {
     run.endingRaces.add(function tryToEnd() {
       if ([...run.calls.open.values()].some(isOfLoser)) return false;
       run.endingRaces.delete(tryToEnd);
       run.isAwake = true;
+      resumeTurn();
       resolve();
       return true;
     });

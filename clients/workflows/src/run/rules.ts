@@ -27,6 +27,8 @@ export interface Rules extends CallRules {
   settled(call: Call): void;
   /** Gives the code an outcome that needs no further event. Returns false if there is none. */
   deliverNext(): boolean;
+  /** Returns a function that makes a later turn count as a part of this one. */
+  suspendTurn(): () => void;
   endTurn(): void;
   /** The code has had all its turns, and a commit may follow. */
   endTurns(): void;
