@@ -78,5 +78,5 @@ export function warnAboutLeftovers(run: Run): void {
         'first await ctx.until(() => ctx.allHandlersFinished)',
     );
   }
-  warnings.close();
+  warnings.isClosed = true;
 }

@@ -23,12 +23,13 @@ const MESSAGE_MAX = 2000;
 const LISTED_MAX = 5;
 
 export class Warnings {
-  /** The close is on its way, so the history takes no more. */
+  /** The close is decided, so the code can no longer change the run. */
   isClosed = false;
   /** Not while a run with legacy rules is open, since earlier workers would refuse the marker. */
   areRecorded = true;
   /** The errors of branches that the code may still await. */
   readonly #unhandled = new Map<Promise<unknown>, string>();
+  #hasAddedUnhandled = false;
 
   constructor(
     private readonly notes: Notes,
@@ -49,17 +50,18 @@ export class Warnings {
     this.#unhandled.set(promise, message);
     // These are mistakes, whether or not the code awaits the branch later.
     const isMistake = type === 'TypeError' || type === 'ReferenceError';
-    if (this.isClosed || isMistake) this.report(branchHasFailed([message]), error);
+    if (this.#hasAddedUnhandled || isMistake) this.report(branchHasFailed([message]), error);
   }
 
   handled(promise: Promise<unknown>): void {
     this.#unhandled.delete(promise);
   }
 
-  close(): void {
+  /** Adds the last warning of a run. Branches that fail later only go to `onError`. */
+  addUnhandled(): void {
     const messages = [...new Set(this.#unhandled.values())];
     if (messages.length > 0) this.add('unhandled-error', branchHasFailed(messages));
-    this.isClosed = true;
+    this.#hasAddedUnhandled = true;
   }
 }
 

@@ -219,6 +219,10 @@ export class Driver {
     const close = machine.close as Command;
     // If the close is refused, the run must come back to its running steps.
     const stickyQueue = this.#steps.running > 0 ? this.host.stickyQueue : undefined;
+    // The runtime reports unhandled rejections only when it returns to the event loop, and turns
+    // follow each other without that.
+    await setImmediate();
+    machine.run.warnings.addUnhandled();
     await this.lease.release([...machine.commands.take(), close], { stickyQueue });
     this.#steps.committed();
     return { close: closeEvent(close) };
