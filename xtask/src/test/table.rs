@@ -341,12 +341,13 @@ pub(super) const SUITES: &[Suite] = &[
     suite("memory-limit", Nightly, Exclusive, &[LINUX],
         "tests/cassandra/run pytest tests/operations -m nightly -k 'not test_overload'")
         .after(&OPTIMISED_SERVER)
-        .paths(&["tests/operations crates/base/src/memory_* crates/rpc crates/api/src/admission* crates/http-port/src/{body,strangers}*"]),
+        .paths(&["tests/operations crates/base/src/memory_* crates/rpc crates/api/src/admission* crates/http-port/src/{body,strangers}*",
+            "tests/cassandra/run"]),
     suite("overload", Nightly, Exclusive, &[LINUX, POSTGRES],
         "tests/cassandra/run pytest tests/operations -m nightly -k test_overload -v")
         .after(&OPTIMISED_SERVER)
         .paths(&["tests/operations/*overload.py crates/base/src/memory_* crates/engine/src/routing/matching crates/api/src/method crates/chunks",
-            "crates/node/src/{matching,memory,shard} crates/node/src/outbound/functions"]),
+            "crates/node/src/{matching,memory,shard} crates/node/src/outbound/functions tests/cassandra/run"]),
     suite("guest/debian", Nightly, Exclusive, &[LINUX, QEMU, DPKG, SYSTEMD],
         "tests/run pytest tests/guest -m nightly -k 'not test_docker'")
         .paths(&["tests/guest deploy/{debian,systemd} docs/operate/{backup,deployment}.md"]),
