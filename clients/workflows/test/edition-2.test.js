@@ -260,15 +260,18 @@ suiteIn([1, 2], 'a deployment of the other edition', (it) => {
   });
 });
 
-suiteIn([1, 2], 'a branch that fails in the last turn', (it) => {
-  it('is reported in the history', async (stage) => {
-    await stage.run(async (ctx) => {
-      await stage.step(ctx, 'first');
-      void Promise.reject(new Error('sold out'));
+// Bun's test runner takes each unhandled rejection before any listener, and fails the test.
+if (!process.versions.bun) {
+  suiteIn([1, 2], 'a branch that fails in the last turn', (it) => {
+    it('is reported in the history', async (stage) => {
+      await stage.run(async (ctx) => {
+        await stage.step(ctx, 'first');
+        void Promise.reject(new Error('sold out'));
+      });
+      assert.match((await stage.warnings()).join(), /^unhandled-error: [^,]*sold out$/);
     });
-    assert.match((await stage.warnings()).join(), /^unhandled-error: [^,]*sold out$/);
   });
-});
+}
 
 suiteIn([2], 'the end of a run', (it) => {
   it('reports a failed step that nothing has awaited or caught', async (stage) => {
