@@ -29,7 +29,8 @@ suiteIn([1, 2], 'ctx', (it) => {
 
   it('a time that has led to a step is on disk before that begins', async (stage) => {
     const commits = async () => (await stage.events('workflowTaskCompleted')).length;
-    assert.equal(await stage.run((ctx) => ctx.now() && ctx.step('look', commits)), 1);
+    // On a slow machine, a renewal of the lease may add a commit.
+    assert.ok((await stage.run((ctx) => ctx.now() && ctx.step('look', commits))) >= 1);
   });
 
   it('a logger that throws only reaches onError', async (stage) => {
