@@ -2,11 +2,13 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort, startServer } from '../../../tests/shared/node/index.js';
+import { MissedWindow, freePort, startServer } from '../../../tests/shared/node/index.js';
 import { Stage } from './stage.js';
 import { gate, suite, until } from './support.js';
 
 const ADMIN_KEY = `steadfast_${'outagesTest0123456789'.repeat(2)}`;
+/** How long a worker waits for a run's holder to reconnect, before it hands the run back. */
+const RECONNECT_MS = 1500;
 
 /** A stage on a server of its own. */
 async function ownStage(outer, ...flags) {
@@ -69,8 +71,10 @@ suite('a step runs once', (it) => {
     proxy.isDown = true;
     await stage.server.stop();
     await stage.server.start();
-    await until(async () => (await stage.http('')).pendingWorkflowTask?.startedTime);
+    const taken = await until(async () => (await stage.http('')).pendingWorkflowTask?.startedTime);
     await stage.server.stop();
+    const held = Date.now() - Date.parse(taken);
+    if (held >= RECONNECT_MS) throw new MissedWindow(`the server stopped after ${held} ms`);
     await stage.server.start();
     proxy.isDown = false;
     end.open('done');
