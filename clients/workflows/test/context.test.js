@@ -28,9 +28,14 @@ suiteIn([1, 2], 'ctx', (it) => {
   });
 
   it('a time that has led to a step is on disk before that begins', async (stage) => {
-    const commits = async () => (await stage.events('workflowTaskCompleted')).length;
-    // On a slow machine, a renewal of the lease may add a commit.
-    assert.ok((await stage.run((ctx) => ctx.now() && ctx.step('look', commits))) >= 1);
+    // A step that lasts two seconds gets the marker `running`, in a commit of its own.
+    const commits = async () => {
+      const history = await stage.history();
+      const count = (kind) => history.filter((event) => event[`${kind}EventAttributes`]).length;
+      return count('workflowTaskCompleted') - count('markerRecorded');
+    };
+    const code = (ctx) => ctx.now() && ctx.step('look', commits);
+    assert.equal(await stage.run(code, { taskTimeout: '1m' }), 1);
   });
 
   it('a logger that throws only reaches onError', async (stage) => {
