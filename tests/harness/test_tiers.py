@@ -87,7 +87,7 @@ def test_each_javascript_file_with_tests_is_run(commands):
 def test_the_filters_of_the_rust_tests_leave_no_gap(commands):
     whole_workspace = ["cargo", "test", "--workspace", "--no-fail-fast"]
     filters = [" ".join(words[4:]) for words in commands if words[:4] == whole_workspace]
-    modules = ["fixed_seeds::", "nightly::", "on_replicas::"]
+    modules = ["fixed_seeds::", "many_seeds::", "nightly::", "on_replicas::"]
     assert filters == ["", f"--tests -- --ignored --skip {' --skip '.join(modules)}", "--tests -- --ignored nightly::"]
     for module in modules:
         assert any(words[-2:] == ["--ignored", module] for words in commands), module

@@ -36,8 +36,36 @@ fn the_first_seeds_keep_the_guarantees() {
     assert!(summary.contains("answers checked for linearizability"), "{summary}");
 }
 
-/// Together, these run at least 220 seeds.
+/// A seed takes seconds of CPU without optimisation, so each change runs only a few of each mode.
 mod fixed_seeds {
+    use super::*;
+
+    #[test]
+    #[ignore = "slow"]
+    fn each_mode_keeps_its_guarantees() {
+        for mode in ["--sites", "--failovers", "--outbox", "--schedules", "--cassandra"] {
+            let summary = simulate(&[mode, "--seeds", "4"]);
+            assert!(summary.contains("\n4 seeds in "), "{mode}: {summary}");
+        }
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn a_seed_repeats_exactly() {
+        // The first has all scenarios and a cold store, and the second has many workflows and the store for Cassandra.
+        let traces = ["--seed 4", "--seed 5 --cassandra"].map(|seed| {
+            let [first, second] = [(); 2].map(|()| simulate(&Vec::from_iter(seed.split(' '))));
+            let difference = first.lines().zip(second.lines()).find(|(one, other)| one != other);
+            assert_eq!(difference, None, "seed {seed}");
+            assert_eq!(first.len(), second.len(), "seed {seed}");
+            first
+        });
+        assert!(traces[0] != traces[1]);
+    }
+}
+
+/// Together, these run at least 220 seeds, so their suite uses the optimised build.
+mod many_seeds {
     use super::*;
 
     /// With these, each choice of scenarios has a gentle seed.
@@ -183,20 +211,6 @@ mod fixed_seeds {
         ];
         assert_seeds_reach(SEEDS / 2, &["--cassandra"], &wanted);
         assert_seeds_reach(10, &["--cassandra", "--schedules"], &["pauses of schedules"]);
-    }
-
-    #[test]
-    #[ignore = "slow"]
-    fn a_seed_repeats_exactly() {
-        // The first has all scenarios and a cold store, and the second has many workflows and the store for Cassandra.
-        let traces = ["--seed 4", "--seed 5 --cassandra"].map(|seed| {
-            let [first, second] = [(); 2].map(|()| simulate(&Vec::from_iter(seed.split(' '))));
-            let difference = first.lines().zip(second.lines()).find(|(one, other)| one != other);
-            assert_eq!(difference, None, "seed {seed}");
-            assert_eq!(first.len(), second.len(), "seed {seed}");
-            first
-        });
-        assert!(traces[0] != traces[1]);
     }
 }
 

@@ -42,7 +42,7 @@ pub(super) const SUITES: &[Suite] = &[
 
     // It comes before the linters, which would make it wait for cargo's lock.
     suite("rust-services", Ci, CargoTest, &[LINUX, POSTGRES, OPENSSL, GIT, USER_NAMESPACES],
-        "cargo test --workspace --no-fail-fast --tests -- --ignored --skip fixed_seeds:: --skip nightly:: --skip on_replicas::"),
+        "cargo test --workspace --no-fail-fast --tests -- --ignored --skip fixed_seeds:: --skip many_seeds:: --skip nightly:: --skip on_replicas::"),
     suite("lint/format", Ci, Background, &[RUSTFMT],
         "cargo fmt --all --check"),
     suite("lint/tidy", Ci, Background, &[],
@@ -370,6 +370,10 @@ pub(super) const SUITES: &[Suite] = &[
          tests/run --server pytest tests/wire -n 3 --dist worksteal -m 'needs or slow' ", not_in_an_emulator!()))
         .after(&ARM64_SERVER)
         .paths(&["tests/wire tests/platforms/{build-for,steadfast-arm64}"]),
+    suite("simulation-nightly", Nightly, Exclusive, &[LINUX],
+        "cargo test --profile sim --package steadfast-sim --test seeds -- --ignored many_seeds::")
+        .after(&SIMULATION)
+        .paths(&[SIMULATOR, "crates/{cassandra,clock,cold,node,peers} crates/engine/{proto,src} crates/server/src/{*.rs,cold_store}"]),
     // These look for new faults, from seeds that no run has had. Their logs name the seeds.
     suite("new-seeds/machines", Nightly, Exclusive, &[],
         "export STEADFAST_FUZZ_FROM=$(date +%s) && echo STEADFAST_FUZZ_FROM=$STEADFAST_FUZZ_FROM \

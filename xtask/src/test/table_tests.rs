@@ -89,12 +89,15 @@ fn no_path_catches_all() {
 fn a_file_chooses_the_suites_for_its_subject() {
     for (file, expected) in [
         ("crates/ui/src/pages/overview.rs", "ui"),
-        ("crates/engine/proto/jobs.proto", "upgrade new-seeds/machines new-seeds/simulation"),
+        (
+            "crates/engine/proto/jobs.proto",
+            "upgrade simulation-nightly new-seeds/machines new-seeds/simulation",
+        ),
         ("crates/mcp/src/lib.rs", "mcp"),
         (
             "crates/cassandra/src/log.rs",
             "cassandra/stores cassandra/operations cassandra/faults cassandra/chaos \
-             new-seeds/simulation-cassandra",
+             simulation-nightly new-seeds/simulation-cassandra",
         ),
         ("tests/patroni/test_patroni.py", "patroni"),
         ("docs/guides/sagas.md", "guides"),
