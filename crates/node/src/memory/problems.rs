@@ -22,7 +22,7 @@ fn remedy(most: Use) -> &'static str {
             "Have clients send or read fewer large payloads at once."
         }
         Use::FunctionLoads => {
-            "These runs wait for the event bus. Check that commits are fast, and that the bus is not quarantined."
+            "These runs wait for the event bus. Check that commits are fast, and that the server accepts events."
         }
         Use::AppCalls => "Check that the apps of functions answer, or limit their concurrency.",
     }
