@@ -49,7 +49,8 @@ function stopAll(run: Run, losers: readonly Entrant[]): Stop {
 /** Resolves between two turns, when the losers have no open call, not even in a shield. */
 function whileOpen(run: Run, losers: readonly Branch[]): Promise<void> {
   const isOfLoser = (call: Call): boolean => branchesOf(call).some((it) => losers.includes(it));
-  // The code after the race reacts to the call that has decided it, although turns lie between.
+  // The race resolves in a later turn, in which no call ends. Edition 1 admits clean-up only as a
+  // reaction to a rejection, so that turn inherits the reaction of this one.
   const resumeTurn = run.rules.suspendTurn();
   return new Promise((resolve) => {
     run.endingRaces.add(function tryToEnd() {

@@ -219,8 +219,8 @@ export class Driver {
     const close = machine.close as Command;
     // If the close is refused, the run must come back to its running steps.
     const stickyQueue = this.#steps.running > 0 ? this.host.stickyQueue : undefined;
-    // The runtime reports unhandled rejections only when it returns to the event loop, and turns
-    // follow each other without that.
+    // The runtime reports unhandled rejections only when it returns to the event loop, which the
+    // last turns may not have done. Yielding once lets the warning include them.
     await setImmediate();
     machine.run.warnings.addUnhandled();
     await this.lease.release([...machine.commands.take(), close], { stickyQueue });
