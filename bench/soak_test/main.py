@@ -142,7 +142,7 @@ def main() -> int:
     if chosen.judge:
         return report(chosen.judge, chosen.all)
     if not shutil.which("node"):
-        sys.exit("Node.js is needed: apt-get install nodejs")
+        sys.exit("Node.js 26 is needed: see https://nodejs.org")
     samples = chosen.out / "samples.jsonl"
     chosen.out.mkdir(parents=True, exist_ok=True)
     samples.write_text("")
