@@ -49,6 +49,7 @@ export async function sendReceipt(id: string) {
   if (existsSync('outage')) throw new UnrecoverableError('no mail server');
   console.log(`Receipt ${id}`);
   while (existsSync('hold')) await setTimeout(20);
+  return { notJson: 1n };
 }
 """,
     "python": """import os, time
@@ -59,6 +60,7 @@ def send_receipt(id):
     print(f"Receipt {id}")
     while os.path.exists("hold"):
         time.sleep(0.02)
+    return object()
 """,
 }
 
@@ -183,6 +185,8 @@ def test_a_scheduler_follows_its_pattern_and_time_zone(tmp_path, language):
         assert next_run(without_zone).astimezone(ZoneInfo(reader.pick("Asia/Tokyo", "UTC"))).hour == 6
         either = next_run(declare.replace("6 * * *", "6 1 * mon"))
         assert (either.day == 1 or either.weekday() == 0) and either.timestamp() - time.time() < 8 * 86_400
+        first_monday = next_run(declare.replace("6 * * *", "6 * * mon#1"))
+        assert first_monday.day <= 7 and first_monday.weekday() == 0
 
         assert "report" in reader.run("steadfast schedule list")
         reader.produce("await queue.removeJobScheduler('report')\n")

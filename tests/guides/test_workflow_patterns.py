@@ -25,6 +25,7 @@ ACTIVITIES = {
 import { ApplicationFailure } from '@temporalio/activity';
 async function call(...path: unknown[]) {
   const response = await fetch(`http://127.0.0.1:PORT/${path.join('/')}`);
+  if (response.status === 503) throw new Error('outage');
   if (!response.ok) throw ApplicationFailure.nonRetryable('refused');
   return await response.json();
 }
@@ -45,7 +46,7 @@ async def call(*path):
         HTTP.append(httpx.AsyncClient(base_url="http://127.0.0.1:PORT", timeout=None))
     response = await HTTP[0].get("/".join(map(str, path)))
     if not response.is_success:
-        raise ApplicationError("refused", non_retryable=True)
+        raise ApplicationError("refused", non_retryable=response.status_code != 503)
     return response.json()
 @activity.defn
 async def list_ids(after: int, limit: int) -> list[int]:
@@ -196,6 +197,25 @@ def test_bounded_fan_out(tmp_path, language):
         assert history(reader, "canceled").count("activity_task_scheduled") == 1 + 10
 
 
+def test_a_fan_out_skips_no_item_during_an_outage(tmp_path, language):
+    calls = Counter()
+
+    def answer(operation, number, *_):
+        calls[operation, number] += 1
+        if (operation, number) in (("list", "0"), ("process", "1")) and calls[operation, number] <= 8:
+            return 503, None
+        return 200, [1, 2][int(number) :] if operation == "list" else None
+
+    with reading("bounded-fan-out", tmp_path, TimeSkipping, language=language) as reader, mock_api(reader, answer):
+        add_activities(reader)
+        start_worker(reader)
+        start(reader, "processAll", "all")
+        eventually(lambda: calls)
+        reader.server.skip(days=1)
+        assert result(reader, "all") == 0
+        assert (calls["process", "1"], calls["process", "2"]) == (9, 1)
+
+
 @pytest.mark.parametrize(("held", "items", "running"), [("list", 30, 1), ("process", 30, 10), ("process", 1, 1)])
 def test_a_fan_out_obeys_a_cancellation_that_arrives_with_results(tmp_path, language, held, items, running):
     ids, calls, release = list(range(1, items + 1)), [], threading.Event()
@@ -225,7 +245,7 @@ def test_a_fan_out_obeys_a_cancellation_that_arrives_with_results(tmp_path, lang
 
 
 def test_rate_limited_apis(tmp_path, language):
-    cases = ["seconds", "date", "absent", "malformed", "past", "not-found"]
+    cases = ["seconds", "date", "absent", "malformed", "past", "not-found", "forbidden", "moved"]
     calls = defaultdict(list)
 
     def answer(_, number):
@@ -233,6 +253,10 @@ def test_rate_limited_apis(tmp_path, language):
         calls[case].append(now)
         if len(calls[case]) > 1:
             return 200, case
+        if case == "forbidden":
+            return 403, None, ("Retry-After", "2")
+        if case == "moved":
+            return 302, None, ("Location", f"/moved/{number}")
         if case in ("absent", "not-found"):
             return 429 if case == "absent" else 404, None
         headers = {"seconds": "6", "date": formatdate(int(now) + 7, usegmt=True), "malformed": "soon", "past": formatdate(0, usegmt=True)}
@@ -242,7 +266,7 @@ def test_rate_limited_apis(tmp_path, language):
         start_worker(reader)
         for number, case in enumerate(cases):
             start(reader, "report", case, number)
-        for case, wait in {"seconds": 6, "date": 6, "absent": 1, "malformed": 1, "past": 1}.items():
+        for case, wait in {"seconds": 6, "date": 6, "absent": 1, "malformed": 1, "past": 1, "forbidden": 2, "moved": 0}.items():
             assert result(reader, case) == json.dumps(case)
             first, second = calls[case]
             assert second - first >= wait, case
@@ -341,7 +365,11 @@ def test_worker_affinity(tmp_path, language):
 
     with reading("worker-affinity", tmp_path, language=language) as reader, mock_api(reader, answer):
         add_activities(reader)
-        start_worker(reader)
+        reader.follow()
+        # The page's timeout would keep the test waiting for five minutes after the crash.
+        [workflows] = tmp_path.glob("*/workflows.py" if language == "python" else "*/src/workflows.ts")
+        workflows.write_text(workflows.read_text().replace("'5m'", "'10s'").replace("minutes=5", "seconds=10"))
+        reader.run("./run worker")
         reader.run("SECOND=1 ./run worker")
         used = Counter()
         while len(used) < 2 or used.total() < 10:
