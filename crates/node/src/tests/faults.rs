@@ -66,6 +66,34 @@ async fn work_goes_on_after_a_failed_commit() {
     assert_eq!(env.closed("order-1", run_id).await, Some(EventType::WorkflowExecutionCompleted));
 }
 
+#[tokio::test(start_paused = true)]
+async fn workflow_tasks_back_off_while_commits_keep_failing() {
+    let (store, env) = faulty().await;
+    env.start("order-1").await;
+    let poll = async || env.node.poll_workflow_task(&env.namespace, env.poll("q")).await;
+    let fail_a_commit = async || {
+        store.fail_next(1);
+        unavailable(env.signal("order-1", "lost").await);
+        // Any call loads the run and offers its task again, as a worker's retry of its completion does.
+        env.events("order-1", None).await;
+    };
+    for _ in 0..3 {
+        env.workflow_task().await;
+        fail_a_commit().await;
+    }
+    unavailable(poll().await);
+
+    // After the pause, a worker gets one further try.
+    tokio::time::advance(Duration::from_secs(4)).await;
+    env.workflow_task().await;
+    fail_a_commit().await;
+    unavailable(poll().await);
+
+    // A durable commit ends the pause at once.
+    env.signal("order-1", "kept").await.unwrap();
+    env.workflow_task().await;
+}
+
 #[tokio::test]
 async fn an_ambiguous_commit_is_found_when_it_landed() {
     let (store, env) = faulty().await;

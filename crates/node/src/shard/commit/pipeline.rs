@@ -31,10 +31,10 @@ const BYTES_MAX: usize = 64 << 10;
 /// The shard fires deadlines only while fewer of their writes than this are not durable. The limit
 /// is separate, so that deadlines and requests do not starve each other.
 const DUE_MAX: usize = 8;
-/// After this many consecutive failed commits, deadlines pause for `REST`. On a full disk, their
+/// After this many consecutive failed commits, deadlines and workflow tasks pause for `REST`. On a full disk, their
 /// writes would otherwise fail each new epoch before expiry could use it to free space.
 const FAILURES_MAX: u32 = 3;
-/// How long deadlines pause after repeated failures. This is longer than a round of expiry.
+/// The length of the pause after repeated failures. This is longer than a round of expiry.
 const REST: Duration = Duration::from_secs(3);
 
 pub(crate) struct Pipeline {
@@ -66,7 +66,7 @@ pub(crate) struct Pipeline {
     flying: VecDeque<Flight>,
     /// How often the store was unavailable since the last durable commit.
     failures: u32,
-    /// The timer that pauses deadlines after repeated failed commits.
+    /// The timer of the pause after repeated failed commits.
     rest: Option<Pin<Box<Sleep>>>,
     counters: Arc<Counters>,
 }
@@ -173,7 +173,12 @@ impl Pipeline {
 
     /// Whether the shard should fire more deadlines.
     pub(crate) fn has_room_for_due(&self) -> bool {
-        self.pending.due < DUE_MAX && self.rest.is_none()
+        self.pending.due < DUE_MAX && !self.is_resting()
+    }
+
+    /// Whether the shard pauses after repeated failed commits. A durable commit ends the pause early.
+    pub(crate) fn is_resting(&self) -> bool {
+        self.rest.is_some()
     }
 
     /// Says whether the next writes are for deadlines.
@@ -284,7 +289,7 @@ impl Pipeline {
     }
 
     /// Polls the oldest batch in flight, and returns the releases that waited for it. Also becomes
-    /// ready, with no releases, when a note is durable or the pause of deadlines ends.
+    /// ready, with no releases, when a note is durable or the pause after failed commits ends.
     pub(crate) fn poll_durable(
         &mut self,
         context: &mut Context<'_>,

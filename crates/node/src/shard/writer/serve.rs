@@ -60,8 +60,8 @@ impl Shard {
         }
         // A draining shard refuses to start workflow tasks. The shard's next owner offers them
         // again.
-        let starts_task = || matches!(&call, Call::Step(input, _) if input.starts_workflow_task());
-        if self.is_stopping() || self.shutdown.is_draining && starts_task() {
+        let starts_task = matches!(&call, Call::Step(input, _) if input.starts_workflow_task());
+        if self.is_stopping() || self.shutdown.is_draining && starts_task {
             self.refuse(&target, call, CallError::ShardNotHere(self.id));
             return;
         }
@@ -72,6 +72,13 @@ impl Shard {
             } else {
                 call.refuse(self.away());
             }
+            return;
+        }
+        // The start of a workflow task needs no commit, and a failed completion offers the task again. Without a
+        // backoff, a worker would repeat the task's local activities and steps in a tight loop.
+        if self.pipeline.is_resting() && starts_task {
+            let why = "the last commits have failed, so workflow tasks wait; see steadfast status";
+            call.refuse(CallError::Unavailable(why.to_owned()));
             return;
         }
         if call.is_abandoned() {
