@@ -9,7 +9,7 @@ use proto::temporal::api::history::v1::WorkflowExecutionTimeSkippingTransitioned
 
 use super::state::activity::Activity;
 use super::state::{FirstTask, State};
-use super::step::Step;
+use super::step::{Extras, Step};
 use crate::values::time::{Timestamp, wire};
 
 /// A jump in a run's own time.
@@ -33,9 +33,7 @@ pub(crate) fn skip(step: &mut Step<'_>) {
 
 /// Ends a fast-forward whose target the clock itself has reached, also while the run is not idle.
 pub(crate) fn end_fast_forward(step: &mut Step<'_>) {
-    let own = step.state.core.time_skipping.as_ref();
-    let target = own.and_then(|own| own.pending_fast_forward());
-    if target.is_some_and(|target| target <= step.time()) {
+    if step.state.fast_forward_due().is_some_and(|target| target <= step.time()) {
         let jump = Jump { to: None, ends_fast_forward: true };
         record(step, &jump);
     }
@@ -43,11 +41,12 @@ pub(crate) fn end_fast_forward(step: &mut Step<'_>) {
 
 fn record(step: &mut Step<'_>, jump: &Jump) {
     let wall_clock_time = Some(step.now.time.to_proto());
-    step.write(WorkflowExecutionTimeSkippingTransitionedEventAttributes {
+    let attributes = WorkflowExecutionTimeSkippingTransitionedEventAttributes {
         target_time: jump.to.map(Timestamp::to_proto),
         disabled_after_fast_forward: jump.ends_fast_forward,
         wall_clock_time,
-    });
+    };
+    step.external(attributes, Extras::default());
 }
 
 /// Whether the run may skip time and is idle: neither a worker nor another execution works for it.

@@ -431,7 +431,7 @@ impl State {
             self.timers.first_due().map(|(at, _)| at),
             self.nexus_operations.first_due().map(|(at, _)| at),
             self.volatile.failures.offer_again_at,
-            core.time_skipping.as_ref().and_then(|own| own.pending_fast_forward()),
+            self.fast_forward_due(),
         ]
         .into_iter()
         .flatten()

@@ -158,6 +158,13 @@ impl State {
         own.before(self.ahead())
     }
 
+    /// When the clock ends the fast-forward. That waits while a workflow task is started, because
+    /// the worker has been promised the next event id for the task's started event.
+    pub(crate) fn fast_forward_due(&self) -> Option<Timestamp> {
+        let target = self.core.time_skipping.as_ref()?.pending_fast_forward()?;
+        self.started_workflow_task().is_none().then_some(target)
+    }
+
     pub(super) fn time_skipping_transitioned(&mut self, a: &Transitioned, time: Timestamp) {
         if let Some(own) = &mut self.core.time_skipping {
             Arc::make_mut(own).transitioned(a, time);

@@ -255,6 +255,9 @@ fn workflow_task(run: &Run, effects: &[Effect]) -> Result<(), Broken> {
         return Ok(());
     };
     if let Some(started) = &task.started {
+        if started.event_id != core.next_event_id + i64::from(task.is_unwritten()) {
+            return Err("an event has taken the id of a workflow task's started event".to_owned());
+        }
         let due = started.time.after(task.timeout);
         if run.state.next_deadline().is_none_or(|at| at > due) {
             return Err("a started workflow task would never time out".to_owned());

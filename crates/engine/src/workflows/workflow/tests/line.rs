@@ -122,7 +122,8 @@ impl Random {
             line += &self.maybe(8, &["cron=\"* * * * *\""]);
         }
         line += &self.maybe(20, &["retry=(attempts=2)", "retry=(initial=2s)"]);
-        line += &self.maybe(10, &["skips", "skips max-skips=2", "skips forward=40s"]);
+        line += &self
+            .maybe(10, &["skips", "skips max-skips=2", "skips forward=40s", "skips forward=3s"]);
         line += &self.maybe(
             30,
             &[
