@@ -216,7 +216,8 @@ pub(super) const SUITES: &[Suite] = &[
     suite("cluster/races", Nightly, Test, &[POSTGRES],
         "tests/run --three-nodes pytest tests/races -n 3 --dist worksteal -m 'nightly or not nightly'")
         .paths(&[CLUSTER, "tests/races crates/engine/src/routing crates/node/src/{calls,matching}"]),
-    suite("cluster/wire", Nightly, Test, &[POSTGRES, TEMPORAL, OPENSSL],
+    // A payload of megabytes blocks a debug node for up to half a second. Beside another suite, that outlasts its lease.
+    suite("cluster/wire", Nightly, Exclusive, &[POSTGRES, TEMPORAL, OPENSSL],
         "tests/run --three-nodes pytest tests/wire -n 4 --dist worksteal -m 'not (own_server or direct)'")
         .paths(&[CLUSTER, "tests/{conftest.py,pytest.ini,run,shared,wire} crates/{api,base,chunks,http-port,node,proto,rpc,server}",
             "crates/engine/src/{search,streams} crates/store/src/{group,postgres}"]),
