@@ -12,13 +12,20 @@ from own_server import binary
 
 
 def make_base(tree, server):
-    """Stands in for the image's base, because the guest reaches no registry. It adds the libraries of a server that is not static."""
+    """Stands in for the image's base, because the guest reaches no registry. Returns the lines that begin a stage with it.
+
+    It adds the libraries of a server that is not static. Their folders go into LD_LIBRARY_PATH, because the host may know one
+    only from its ld.so.conf, such as that of a newer GCC.
+    """
     (tree / "etc").mkdir(parents=True)
     (tree / "etc/passwd").write_text("nonroot:x:65532:65532::/home/nonroot:/sbin/nologin\n")
     listed = subprocess.run(["ldd", server], capture_output=True, text=True, check=False).stdout
-    for library in re.findall(r"/(\S+) \(0x", listed):
+    libraries = [Path(library) for library in re.findall(r"/(\S+) \(0x", listed)]
+    for library in libraries:
         (tree / library).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(f"/{library}", tree / library)
+    folders = ":".join(f"/{library.parent}" for library in libraries)
+    return f"FROM scratch\nCOPY {tree.name} /\nENV LD_LIBRARY_PATH={folders}"
 
 
 @pytest.fixture(scope="session")
@@ -33,9 +40,9 @@ def guest(tmp_path_factory):
 
     # The last stage is the real one, except for its base.
     _, last_stage = (ROOT / "Dockerfile").read_text().rpartition("\nFROM ")[2].split("\n", 1)
-    (context / "Dockerfile").write_text(f"FROM scratch AS build\nCOPY out /out\nFROM scratch\nCOPY base /\n{last_stage}")
+    base = make_base(context / "base", server)
+    (context / "Dockerfile").write_text(f"FROM scratch AS build\nCOPY out /out\n{base}\n{last_stage}")
     shutil.copy(ROOT / "LICENSE", context)
-    make_base(context / "base", server)
     shutil.copytree(ROOT / "deploy/compose", files / "deploy/compose", ignore=shutil.ignore_patterns(".env"))
     shutil.copy(Path(__file__).with_name("slow-app"), files)
     with boot(files) as guest:
