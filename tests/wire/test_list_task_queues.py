@@ -1,22 +1,36 @@
 """ListTaskQueues of our own service: the queues of a namespace, their backlog, and which workers are connected."""
 
+import uuid
+
 import pytest
 from client import Client, eventually
+from namespaces import create
 from own_service import own
 
 pytestmark = pytest.mark.ours
 
 
+@pytest.fixture(scope="module")
+def client():
+    """A client of a new namespace. The list has at most 1,000 queues, and the other tests make more than that in theirs."""
+    client = Client(namespace=f"queues-{uuid.uuid4().hex[:8]}")
+    create(client)
+    return client
+
+
+def queues(w):
+    return own("ListTaskQueues", namespace=w.client.namespace).json.get("taskQueues", [])
+
+
 def listed(w, kind="WORKFLOW"):
     """The scene's queue, or None."""
-    queues = own("ListTaskQueues").json["taskQueues"]
     wanted = (w.queue, f"TASK_QUEUE_TYPE_{kind}")
-    return next((q for q in queues if (q["name"], q["taskQueueType"]) == wanted), None)
+    return next((q for q in queues(w) if (q["name"], q["taskQueueType"]) == wanted), None)
 
 
 def worker_polls(w, identity, **fields):
     """Starts a poll of a worker with its own connection."""
-    worker = Client()
+    worker = Client(namespace=w.client.namespace)
     queue = {"name": w.queue}
     # A call is cancelled when nothing refers to it.
     worker.waiting = worker.future(
@@ -73,8 +87,7 @@ def test_a_queue_is_unserved_when_its_worker_is_gone(w):
 def test_sticky_queues_are_left_out(w):
     sticky = f"{w.queue}-sticky"
     w.poll_once(w.sticky(sticky), timeout=3)
-    queues = own("ListTaskQueues").json["taskQueues"]
-    assert sticky not in [queue["name"] for queue in queues]
+    assert sticky not in [queue["name"] for queue in queues(w)]
 
 
 def test_the_namespace_must_exist():
