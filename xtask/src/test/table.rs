@@ -14,12 +14,12 @@ use super::suite::Kind::{Background, CargoTest, Exclusive, Test};
 use super::suite::Tier::{Ci, Core, Nightly, OnRequest};
 use super::suite::{Suite, suite};
 
-/// Of the cases left out, three would count the emulator's memory, and two need more speed than it has.
+/// Of the cases left out, three would count the emulator's memory, and three need more speed than it has.
 macro_rules! not_in_an_emulator {
     () => {
         "-k 'not (test_requests_that_never_end or test_answers_that_the_client_does_not_read \
          or test_answers_of_nexus_endpoints_that_never_end or test_calls_that_are_cancelled_at_once \
-         or test_requests_and_buffers_follow_the_limit_of_payloads)'"
+         or test_requests_and_buffers_follow_the_limit_of_payloads or test_a_worker_that_stops_cancels_its_polls)'"
     };
 }
 
