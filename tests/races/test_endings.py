@@ -3,6 +3,7 @@
 import asyncio
 
 import pytest
+from client import IS_REFERENCE
 from disturbances import BY_NAME, ENDINGS, NO_CACHE, STALLS_IN_A_CHAIN, against
 from entity import Entity
 from messages import Callers
@@ -15,6 +16,7 @@ from temporalio.exceptions import (
     TerminatedError,
     WorkflowAlreadyStartedError,
 )
+from temporalio.service import RPCError, RPCStatusCode
 from temporalio.workflow import ParentClosePolicy
 
 
@@ -108,6 +110,16 @@ ENDS = [
 ]
 
 
+async def until_accepted(end, *arguments):
+    """Temporal's server refuses a call as "busy" if it cannot lock the workflow in time. Steadfast must accept the first call."""
+    while True:
+        try:
+            return await end(*arguments)
+        except RPCError as error:
+            if not (IS_REFERENCE and error.status == RPCStatusCode.RESOURCE_EXHAUSTED):
+                raise
+
+
 async def end_a_busy_chain(stage, end, policy, cause):
     entity = stage.client.get_workflow_handle(f"{stage.steady.id()}-{end.__name__}-{policy.name}")
     parent = await stage.steady.start(Parent.run, entity.id, stage.disturbed.queue, str(stage.disturbance), policy)
@@ -121,7 +133,7 @@ async def end_a_busy_chain(stage, end, policy, cause):
         # The request is under way while a task tries to close the run.
         async with stage.checkpoints.next(entity.id) as task:
             await task.reached()
-        await end(stage, entity, parent)
+        await until_accepted(end, stage, entity, parent)
         with pytest.raises(WorkflowFailureError) as ended:
             await follower.result()
         assert isinstance(ended.value.cause, cause), f"{entity.id} has ended with {ended.value.cause!r}"
