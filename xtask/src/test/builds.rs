@@ -9,8 +9,8 @@ const fn build(name: &'static str, command: &'static str) -> Suite {
     suite(name, Tier::Nightly, Kind::Exclusive, &[], command)
 }
 
-/// `tests/cassandra/run` builds an optimised server before it runs any command. The tests of the memory limit use it too,
-/// because a debug build is too slow to fill its memory as a real server does.
+/// `tests/cassandra/run` builds an optimised server before it runs any command. Suites without Cassandra use it too, where
+/// a debug build is too slow: to fill its memory as a real server does, or to renew its lease during large requests.
 pub(super) const OPTIMISED_SERVER: Suite = build("build/optimised", "tests/cassandra/run true");
 
 pub(super) const CASSANDRA_STORES: Suite = build(

@@ -216,10 +216,11 @@ pub(super) const SUITES: &[Suite] = &[
     suite("cluster/races", Nightly, Test, &[POSTGRES],
         "tests/run --three-nodes pytest tests/races -n 3 --dist worksteal -m 'nightly or not nightly'")
         .paths(&[CLUSTER, "tests/races crates/engine/src/routing crates/node/src/{calls,matching}"]),
-    // A payload of megabytes blocks a debug node for up to half a second. Beside another suite, that outlasts its lease.
+    // A payload of megabytes takes a debug node half a second of CPU time. On two busy cores, that outlasts its lease.
     suite("cluster/wire", Nightly, Exclusive, &[POSTGRES, TEMPORAL, OPENSSL],
-        "tests/run --three-nodes pytest tests/wire -n 4 --dist worksteal -m 'not (own_server or direct)'")
-        .paths(&[CLUSTER, "tests/{conftest.py,pytest.ini,run,shared,wire} crates/{api,base,chunks,http-port,node,proto,rpc,server}",
+        "tests/cassandra/run --three-nodes pytest tests/wire -n 4 --dist worksteal -m 'not (own_server or direct)'")
+        .after(&OPTIMISED_SERVER)
+        .paths(&[CLUSTER, "tests/{cassandra/run,conftest.py,pytest.ini,run,shared,wire} crates/{api,base,chunks,http-port,node,proto,rpc,server}",
             "crates/engine/src/{search,streams} crates/store/src/{group,postgres}"]),
     suite("cluster/ui", Nightly, Test, &[LINUX, POSTGRES, CHROMIUM, TEMPORAL, OPENSSL],
         "tests/prepare samples && tests/run --three-nodes node --test --test-concurrency=2 tests/ui/tests/*.test.js")
