@@ -117,3 +117,31 @@ suite('a step runs once', (it) => {
     assert.deepEqual([result, stage.ran], ['done', ['write']]);
   });
 });
+
+suite('a worker that hands a run back', (it) => {
+  it('answers a query meanwhile, and then stops without using its grace', async (outer) => {
+    const [stage, end] = [await restartableStage(outer), gate()];
+    const code = (ctx) => {
+      ctx.query('state', () => 'waiting');
+      return stage.step(ctx, 'long', () => end);
+    };
+    const proxy = await stage.proxy();
+    const handle = stage.client.handle(stage.id);
+    await stage.start(code, { taskTimeout: '1m' }, { address: proxy.address });
+    await untilRunning(stage);
+    const other = await stage.serve(code);
+    proxy.isDown = true;
+    await stage.server.stop();
+    await stage.server.start();
+    const taken = await until(async () => (await stage.http('')).pendingWorkflowTask?.startedTime);
+    const held = Date.now() - Date.parse(taken);
+    if (held >= RECONNECT_MS / 2) throw new MissedWindow(`the query comes after ${held} ms`);
+    const answer = handle.query('state');
+    proxy.isDown = false;
+    assert.equal(await answer, 'waiting');
+    end.open('done');
+    await handle.result();
+    // The grace is longer than the timeout of the test.
+    await other.stop({ grace: '5m' });
+  });
+});

@@ -32,7 +32,7 @@ const CACHED_FROM = 100;
 export type End = { close?: HistoryEvent; fault?: Error } | undefined;
 
 /** The history that a run has just replayed. */
-interface Past {
+export interface Past {
   history: readonly HistoryEvent[];
   tail: Tail;
 }

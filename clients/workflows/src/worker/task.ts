@@ -12,7 +12,7 @@ import type {
   TaskQueue,
   WorkflowTask,
 } from '../wire/messages.js';
-import { Driver, type End } from './driver.js';
+import { Driver, type End, type Past } from './driver.js';
 import { formerHolder, mayFollowRestart } from './hand-back.js';
 import type { Host, LoadedRun } from './host.js';
 import { Lease, isLostTask, reportFault } from './lease.js';
@@ -86,7 +86,10 @@ export class Task {
 
   async #execute(): Promise<End> {
     const cached = cachedRun(this.host, this.#lease);
-    if (cached) return this.#newDriver(cached).drive();
+    if (cached) {
+      this.#attach(cached);
+      return this.#drive(cached);
+    }
     const history = await this.#lease.eventsAfter(0);
     const tail = tailOf(history);
     const { fault, suffix } = this.#judge(history, tail);
@@ -95,11 +98,11 @@ export class Task {
       ? await this.#replayInIsolation(history, suffix)
       : await replay(this.host, this.#lease.execution, history);
     if (!run) return undefined;
-    const driver = this.#newDriver(run);
+    this.#attach(run);
     const holder = formerHolder(tail, this.host.stickyQueue, this.host.connection.unavailableAt);
     if (holder && this.#mayRunElsewhere(run)) return this.#handBack(holder, run, tail);
     this.#restoreAttempts(run, history);
-    return driver.drive({ history, tail });
+    return this.#drive(run, { history, tail });
   }
 
   #restoreAttempts({ machine }: LoadedRun, history: readonly HistoryEvent[]): void {
@@ -108,11 +111,16 @@ export class Task {
     for (const step of machine.dueSteps) this.host.attempts.restore(step, machine.facts, saved);
   }
 
-  #newDriver(run: LoadedRun): Driver {
+  /** Each commit of the lease then has the run's flags, and answers the task's queries. */
+  #attach(run: LoadedRun): void {
     this.#lease.flags = run.machine.flags;
     this.#lease.answer = (query) => this.#answer(query, run);
+  }
+
+  /** Queries and late faults wait for the run's driver, so one exists only if it runs. */
+  #drive(run: LoadedRun, past?: Past): Promise<End> {
     this.driver = new Driver(this.host, this.#lease, run);
-    return this.driver;
+    return this.driver.drive(past);
   }
 
   #mayRunElsewhere({ machine }: LoadedRun): boolean {
