@@ -19,7 +19,9 @@ def client():
 
 
 def queues(w):
-    return own("ListTaskQueues", namespace=w.client.namespace).json.get("taskQueues", [])
+    answer = own("ListTaskQueues", namespace=w.client.namespace)
+    assert answer.status == 200, answer.json
+    return answer.json.get("taskQueues", [])
 
 
 def listed(w, kind="WORKFLOW"):
@@ -87,7 +89,9 @@ def test_a_queue_is_unserved_when_its_worker_is_gone(w):
 def test_sticky_queues_are_left_out(w):
     sticky = f"{w.queue}-sticky"
     w.poll_once(w.sticky(sticky), timeout=3)
-    assert sticky not in [queue["name"] for queue in queues(w)]
+    w.start()
+    names = [queue["name"] for queue in queues(w)]
+    assert w.queue in names and sticky not in names
 
 
 def test_the_namespace_must_exist():
