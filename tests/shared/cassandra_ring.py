@@ -17,6 +17,7 @@ from cassandra_relays import Relays
 from cassandra_replica import Replica
 from cassandra_settings import (
     DEFAULTS,
+    DISK_LIMITS,
     NEWCOMER,
     Settings,
     client_tls,
@@ -38,7 +39,8 @@ def fresh_keyspace() -> str:
 class Ring:
     """Replicas that see each other as up, in the data center `datacenter1`. Replica N, from 1 on, is at 127.0.0.N.
 
-    `settings` are for cassandra.yaml. `full_jit` is for benchmarks. `cut` needs `relays`, which slow all traffic.
+    `settings` are for cassandra.yaml. `cut` needs `relays`, which slow all traffic.
+    `full_jit` is for benchmarks, so it also leaves out `DISK_LIMITS`: a small commit log forces more flushes.
     `tls` is the certificate of all replicas. With `client_ca`, which must also have signed `tls`, clients need a certificate.
     """
 
@@ -57,7 +59,8 @@ class Ring:
         self.replicas: dict[int, Replica] = {}
         self.port, self._storage_port = free_port(), free_port()
         self.login = Login(tls=_tls_context(tls) if tls else None)
-        self._settings = (client_tls(tls, client_ca) if tls else {}) | (settings or {})
+        limits = {} if full_jit else DISK_LIMITS
+        self._settings = limits | (client_tls(tls, client_ca) if tls else {}) | (settings or {})
         # Logins must outlast a replica, and `_probe` needs a table with a single copy.
         copies = [f"-Dcassandra.system_auth.default_rf={min(count, 3)}", "-Dcassandra.system_traces.default_rf=1"]
         self._java_options = [f"-Xms{heap}", f"-Xmx{heap}", *([] if full_jit else CHEAP_JIT), *copies, *java_options]

@@ -16,11 +16,10 @@ DEFAULTS: Settings = {
     "endpoint_snitch": "SimpleSnitch",
     "num_tokens": _TOKENS,
     "auto_snapshot": False,
-    # Each start of a node writes values of the greatest size, and a suite starts hundreds of nodes. Without these two
-    # limits, each replica keeps up to 8 GiB of commit log, and a hint for each such write that times out on a peer.
-    "commitlog_total_space": "1GiB",
-    "max_hints_size_per_host": "512MiB",
 }
+# Each start of a node writes values of the greatest size, and a suite starts hundreds of nodes. Without these two
+# limits, each replica keeps up to 8 GiB of commit log, and a hint for each such write that times out on a peer.
+DISK_LIMITS: Settings = {"commitlog_total_space": "1GiB", "max_hints_size_per_host": "512MiB"}
 NEWCOMER: Settings = {"auto_bootstrap": True, "allocate_tokens_for_local_replication_factor": 3}
 PERIODIC_COMMIT_LOG: Settings = {"commitlog_sync": "periodic", "commitlog_sync_period": "10000ms"}
 # The superuser and its password are both `cassandra`.
