@@ -222,9 +222,11 @@ pub(super) const SUITES: &[Suite] = &[
         .after(&OPTIMISED_SERVER)
         .paths(&[CLUSTER, "tests/{cassandra/run,conftest.py,pytest.ini,run,shared,wire} crates/{api,base,chunks,http-port,node,proto,rpc,server}",
             "crates/engine/src/{search,streams} crates/store/src/{group,postgres}"]),
+    // It needs the optimised server for the same reason: one of its calls adds 6,000 jobs.
     suite("cluster/ui", Nightly, Test, &[LINUX, POSTGRES, CHROMIUM, TEMPORAL, OPENSSL],
-        "tests/prepare samples && tests/run --three-nodes node --test --test-concurrency=2 tests/ui/tests/*.test.js")
-        .paths(&[CLUSTER, "tests/ui"]),
+        "tests/prepare samples && tests/cassandra/run --three-nodes node --test --test-concurrency=2 tests/ui/tests/*.test.js")
+        .after(&OPTIMISED_SERVER)
+        .paths(&[CLUSTER, "tests/{cassandra/run,ui}"]),
     suite("cluster/functions", Nightly, Test, &[POSTGRES],
         "tests/run pytest tests/functions --three-nodes -n 3 --dist worksteal -m 'not (own_server or needs)'")
         .paths(&[CLUSTER, FUNCTIONS, "tests/functions crates/engine/src/owned_rows"]),
