@@ -29,6 +29,12 @@ def replay(shop, action):
     return count, int(shown.get("leftOutCount", 0))
 
 
+def wait_for_work(shop, run, state):
+    """A rerun reports its end to the bus in a later commit. Until then, the work of the original run is open."""
+    path = f"function-runs/{run['id']}"
+    eventually(lambda: shop.api(path, includesWorkState="true")["workState"] == f"WORK_STATE_{state}", PATIENCE)
+
+
 def test_only_the_latest_failure_is_replayed_unless_that_is_forced(shop, fixed):
     shop.send("bank-charge", fixed=str(fixed))
     [first] = runs(shop, "bank-charge", "FAILED", 1)
@@ -100,9 +106,11 @@ def test_an_invoked_run_is_replayed_if_its_parent_has_caught_the_error(shop, fix
 def test_the_replay_of_a_parent_takes_the_result_of_an_invoked_run_that_was_replayed(shop, fixed):
     shop.send("bank-checkout", fixed=str(fixed))
     runs(shop, "", "FAILED", 2)
+    [charge] = runs(shop, "bank-charge", "FAILED", 1)
     fixed.touch()
     assert replay(shop, CHARGES) == (1, 0)
     runs(shop, "bank-charge", "COMPLETED", 1)
+    wait_for_work(shop, charge, "DONE")
     assert replay(shop, ALL) == (1, 1)
     [checkout] = runs(shop, "bank-checkout", "COMPLETED", 1)
     assert json.loads(shop.api(f"function-runs/{checkout['id']}")["run"]["outputJson"]) == ["packed", "paid"]
@@ -177,13 +185,14 @@ def test_a_run_whose_failure_has_triggered_a_function_is_not_continued(shop, fix
 
 def test_a_canceled_replay_does_not_make_a_handled_failure_the_failed_step(shop, fixed):
     shop.send("bank-gift", fixed=str(fixed))
-    runs(shop, "bank-gift", "FAILED", 1)
+    [first] = runs(shop, "bank-gift", "FAILED", 1)
     slow = fixed.with_suffix(".slow")
     slow.touch()
     assert replay(shop, CONTINUE) == (1, 0)
     runs(shop, "bank-gift", "RUNNING", 1)
     replay(shop, {"verb": "VERB_CANCEL", "functionId": "bank-gift"})
     runs(shop, "bank-gift", "CANCELED", 1)
+    wait_for_work(shop, first, "UNDONE")
     fixed.touch()
     slow.unlink()
     assert replay(shop, CONTINUE) == (1, 0)
